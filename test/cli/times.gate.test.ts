@@ -6,10 +6,10 @@ import type { Command } from 'commander';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
 import { parseTimeMs } from '../../src/cli/options/points-in-time.ts';
 import { createProgram } from '../../src/cli/program.ts';
-import { localTime } from '../../src/cli/terminal/output.ts';
 import { durationSecondsOf } from '../../src/server/config/duration.ts';
 import { type OptionSpec, optionTable } from '../../src/server/config/option-table.ts';
 import { readOptions } from '../../src/server/config/options.ts';
+import { formatLocalTime } from '../../src/shared/base/text/formats.ts';
 import { run } from './command-line.ts';
 import { ScriptedMember } from './scripted-member.ts';
 
@@ -179,7 +179,7 @@ describe('a point in time', () => {
 
   it('is printed in a form that can be given back', () => {
     vi.stubEnv('TZ', 'Asia/Kolkata');
-    expect(localTime(nowMs)).toBe('2026-03-30 04:00:00');
-    expect(parseTimeMs(localTime(nowMs), '--at')).toBe(nowMs);
+    expect(formatLocalTime(nowMs)).toBe('2026-03-30 04:00:00');
+    expect(parseTimeMs(formatLocalTime(nowMs), '--at')).toBe(nowMs);
   });
 });

@@ -1,5 +1,6 @@
 /** Describes an instance by the lookups that find it, so that `apply` can tell an edit from the loss of another instance. */
 
+import { formatList } from '../../shared/base/text/formats.ts';
 import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
 import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
@@ -57,7 +58,7 @@ function statedNamesOf({ metadata: { tags = [], ...others } }: Findable): readon
 /** Names the environment of an instance in a message, such as `staging (qa)`. */
 export function placeOf(instance: Findable): string {
   const parts = environmentPartsOf(instance).join(', ');
-  return `${environmentsOf(instance).join(' and ') || 'no environment'}${parts && ` (${parts})`}`;
+  return `${formatList(environmentsOf(instance)) || 'no environment'}${parts && ` (${parts})`}`;
 }
 
 /** Whether both lead to the same server. A command such as `psql` decides only for an instance without a network address. */

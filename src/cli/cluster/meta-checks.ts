@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
 import { nodeMetaProblems, rightKeysAdvice } from '../../shared/model/consul/environment-keys.ts';
@@ -45,8 +46,7 @@ export async function metaChecks(api: ConsulApi, limitMs: number): Promise<reado
     unfinished.push(`Not all services were checked. ${errorText(error)}`);
   }
   const texts = [...having].map(([problem, names]) => {
-    const more = names.size > maxNamed ? ` and ${names.size - maxNamed} more` : '';
-    return `${[...names].slice(0, maxNamed).join(', ')}${more}: ${problem}`;
+    return `${formatList([...names], { most: maxNamed })}: ${problem}`;
   });
   return [...texts, ...unfinished].map((text) => ({ check: 'meta', result: 'warning', details: printable(text) }));
 }

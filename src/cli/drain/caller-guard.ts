@@ -1,5 +1,6 @@
 /** Holds a restart back for what callers report. Their alarms are in no log entry, so the guard of the registry ignores them. */
 
+import { formatList } from '../../shared/base/text/formats.ts';
 import { currentMs, reportEveryMs } from '../../shared/model/causes/call-reports.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import { countOf, type Shortfall } from '../../shared/replicated/drains/guard.ts';
@@ -32,9 +33,8 @@ export function countWithout(
 
 export const hasRoom = ({ counting_total, min_up }: Shortfall): boolean => counting_total >= min_up;
 
-function namesOf([first, ...others]: readonly InstanceRecord[]): string {
-  const name = first ? instanceLabel(first) : 'other instances';
-  return others.length > 0 ? `${name} and ${others.length} more` : name;
+function namesOf(instances: readonly InstanceRecord[]): string {
+  return formatList(instances.map(instanceLabel), { most: 1 }) || 'other instances';
 }
 
 /** Returns a sentence on the other instances with an alarm, or an empty text without any. */

@@ -1,6 +1,7 @@
 /** The drain of a node omits the previews that its token may not change, and so does the end of that drain. */
 
 import type { ManifestClient } from '../../client/manifest-client.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import { nodeKey } from '../../shared/replicated/nodes/nodes.ts';
@@ -23,8 +24,7 @@ export async function warnOfLeftPreviews(
     .map(({ name, id }) => `${name}/${id}`)
     .filter((key) => !covered.has(key));
   if (left.length === 0) return;
-  const more = left.length > maxNamed ? `, and ${left.length - maxNamed} more` : '';
   report(
-    `warning: these instances of previews stay drained, because this token may not change them: ${left.slice(0, maxNamed).join(', ')}${more}. Repeat the command with the token that drained the node.`,
+    `warning: these instances of previews stay drained, because this token may not change them: ${formatList(left, { most: maxNamed })}. Repeat the command with the token that drained the node.`,
   );
 }

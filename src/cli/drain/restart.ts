@@ -3,11 +3,11 @@
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { formatDuration } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { shortfallIn } from '../../shared/model/drains/refusal.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { renderDuration } from '../terminal/output.ts';
 import { maxEvidenceMs, TooEarly } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
 import { isOfOtherRun } from './run.ts';
@@ -206,7 +206,7 @@ async function returnToUse(steps: Restart): Promise<Finished> {
   stopped?.throwIfAborted();
   const limitMs = returnLimitMsOf(steps);
   target.run.expectEndIn(limitMs);
-  const limit = limitMs === patience?.waitMs ? patience.text : renderDuration(limitMs / 1_000);
+  const limit = limitMs === patience?.waitMs ? patience.text : formatDuration(limitMs / 1_000, 'compact');
   report(`waiting at most ${limit} until ${target.label} is up again`);
   const deadline = new Ending([stopped], limitMs, facilities);
   const stoppedByMs = facilities.monotonicMs() + Math.min(stoppingMs, limitMs / 2);

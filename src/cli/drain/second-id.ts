@@ -1,5 +1,6 @@
 /** An old id without heartbeats never expires, because its checks reach the new process. That process then has two ids. */
 
+import { formatList } from '../../shared/base/text/formats.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { maxNamedInstances } from '../../shared/replicated/drains/guard.ts';
@@ -85,8 +86,7 @@ function describeSharedDrain(own: InstanceRecord, instances: readonly InstanceRe
     .filter(({ draining }) => draining)
     .map(labelOf);
   if (labels.length === 0) return null;
-  const more = labels.length > maxNamedInstances ? `, and ${labels.length - maxNamedInstances} more` : '';
-  return `other ids at the address of ${labelOf(own)} are draining too: ${labels.slice(0, maxNamedInstances).join(', ')}${more}`;
+  return `other ids at the address of ${labelOf(own)} are draining too: ${formatList(labels, { most: maxNamedInstances })}`;
 }
 
 /** @throws CommandError if the process of `own` may keep its traffic under another id */

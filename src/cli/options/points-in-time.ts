@@ -1,7 +1,7 @@
 import { durationSecondsOf } from '../../server/config/duration.ts';
+import { formatLocalTime } from '../../shared/base/text/formats.ts';
 import { isTime } from '../../shared/model/queries/query-parameters.ts';
 import { usageError } from '../terminal/exit-codes.ts';
-import { localTime } from '../terminal/output.ts';
 
 /** Help texts and errors show these examples of a point in time. */
 export const timeExamples = '30m (ago), 04:00, yesterday, "2026-01-01 04:00" (local time) or 2026-01-01T04:00:00Z';
@@ -37,7 +37,7 @@ function calendarMsOf(words: string, nowMs: number): number {
   const daysAgo = (days: number) => {
     const noon = new Date(nowMs);
     noon.setHours(12 - 24 * days);
-    return on(localTime(noon.getTime()).slice(0, 10));
+    return on(formatLocalTime(noon.getTime()).slice(0, 10));
   };
   // In another time zone, the latest occurrence can have the date of tomorrow.
   if (day === undefined) return [-1, 0, 1, 2].map(daysAgo).find((ms) => ms <= nowMs) ?? Number.NaN;

@@ -5,6 +5,7 @@ import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { askAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';
@@ -44,7 +45,7 @@ export class InstalledAgent {
     throw new CommandError(
       `${this.#defaultsFile} already connects the agent to a cluster`,
       exitCodes.failure,
-      `to use the invitation instead, remove ${overriding.join(' and ')} from that file, and repeat this command`,
+      `to use the invitation instead, remove ${formatList(overriding)} from that file, and repeat this command`,
     );
   }
 

@@ -1,3 +1,4 @@
+import { formatLocalTime } from '../../shared/base/text/formats.ts';
 import { disturbances } from '../../shared/model/causes/disturbances.ts';
 import { commonDifferences } from '../../shared/model/differences.ts';
 import { drainedNodeOf } from '../../shared/model/drains/drained-node.ts';
@@ -9,7 +10,7 @@ import { isPreview } from '../../shared/replicated/environment-names.ts';
 import { agentCheckId, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { checkReason } from './checks.ts';
 import { type CommandIo, widthOf } from './command-io.ts';
-import { type Column, localTime, renderTable } from './output.ts';
+import { type Column, renderTable } from './output.ts';
 import { colourOfStatus, instanceState, interfacesIn } from './records.ts';
 
 /** A row shows a change of an instance, or an event of the registry itself. */
@@ -29,7 +30,7 @@ const commonColumns: readonly Column<Row>[] = [
   { title: 'CHANGES', value: (row) => (isChange(row) ? changesIn(row) : row.text) },
 ];
 
-const columns: readonly Column<Row>[] = [{ title: 'TIME', value: ({ at }) => localTime(at) }, ...commonColumns];
+const columns: readonly Column<Row>[] = [{ title: 'TIME', value: ({ at }) => formatLocalTime(at) }, ...commonColumns];
 
 const wideColumns: readonly Column<Row>[] = [
   { title: 'TIME', value: ({ at }) => at },

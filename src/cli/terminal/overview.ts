@@ -1,5 +1,4 @@
-/** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
-
+import { formatDuration, formatList } from '../../shared/base/text/formats.ts';
 import { writeLocally } from '../../shared/base/text/phrases.ts';
 import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked-texts.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
@@ -12,7 +11,7 @@ import {
   servingOf,
   usualOf,
 } from '../../shared/model/verdict.ts';
-import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
+import { type Column, paint, printable, renderTable } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
@@ -140,7 +139,7 @@ function drainText({ service, id, label, since, reason, restart, overdue }: Drai
 }
 
 function renderSince(since: string, at: string): string {
-  return renderDuration((Date.parse(at) - Date.parse(since)) / 1_000);
+  return formatDuration((Date.parse(at) - Date.parse(since)) / 1_000, 'compact');
 }
 
 /** Mentions the instances of which the registry has no current evidence, as after a restart of the registry. */
@@ -189,8 +188,6 @@ function servingText(problem: Problem): string {
   return `${verdict.serving} of ${Math.max(own ? totalOf(own) : withoutOne, verdict.served_before ?? 0)}`;
 }
 
-function dependentsOf({ dependents, dependents_total }: Problem): string {
-  const shown = dependents.slice(0, maxDependents);
-  const more = dependents_total - shown.length;
-  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ') || '-';
+function dependentsOf({ dependents, dependents_total: total }: Problem): string {
+  return total > maxDependents ? formatList(dependents, { most: maxDependents, total }) : dependents.join(', ') || '-';
 }

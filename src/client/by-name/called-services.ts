@@ -2,6 +2,7 @@
 
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import { queryCopy } from '../calls/arguments.ts';
@@ -214,6 +215,6 @@ function newGroup(source: object, { interface: type, zone, reportAs }: Preferenc
 }
 
 function warnOfMixedEnvironments(service: string, environments: readonly Environment[]): void {
-  const text = `The calls to the service "${service}" go to instances in ${environments.join(' and ')}, because the client has no environment. Set MANIFEST_ENVIRONMENT, or the client's option environment.`;
+  const text = `The calls to the service "${service}" go to instances in ${formatList(environments)}, because the client has no environment. Set MANIFEST_ENVIRONMENT, or the client's option environment.`;
   warnFirst(text, 'ManifestEnvironmentWarning');
 }

@@ -11,6 +11,7 @@ import type {
 import { isAddress } from '../../consensus/transport/address.ts';
 import { RepeatedReasons } from '../../consensus/transport/grpc/repeated-reasons.ts';
 import type { OperatorRequest } from '../../consensus/transport/transport.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
@@ -203,7 +204,7 @@ export class MembershipKeeper {
     const learners = membership.learners.filter((id) => !ready.includes(id));
     const verb = ready.length === 1 ? 'votes' : 'vote';
     const voters = [...membership.voters, ...ready];
-    this.#change(membership, { learners, voters, joined }, `${ready.join(' and ')} ${verb} from now on`);
+    this.#change(membership, { learners, voters, joined }, `${formatList(ready)} ${verb} from now on`);
   }
 
   /** Swaps the roles of a standby and a lost voter in one change, so that the number of voters stays the same. */

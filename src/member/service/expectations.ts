@@ -1,7 +1,6 @@
-/** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
-
 import { maxExpectedPlaces } from '../../projections/roster/next.ts';
 import type { ProjectedState } from '../../projections/roster/projected-state.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { outsideNode } from '../../shared/model/access/node-errors.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
 import { coversEnvironment } from '../../shared/replicated/access/environments.ts';
@@ -41,7 +40,7 @@ export async function setExpectation(
 function checkRight({ name, environment }: ExpectCommand, { environments, onNode }: ServedOptions): void {
   if (onNode?.isOfToken) throw outsideNode(onNode, { subject: 'node', node: null });
   if (!environments || coversEnvironment(environments, environment)) return;
-  const message = `This token may change ${name} only in ${environments.join(' or ') || 'no environment'}. Name that environment, or use a token for ${environment}.`;
+  const message = `This token may change ${name} only in ${formatList(environments, { word: 'or' }) || 'no environment'}. Name that environment, or use a token for ${environment}.`;
   throw new RegistryError('forbidden', message, { field: 'environment' });
 }
 
@@ -58,7 +57,7 @@ function checkService({ name, environment }: ExpectCommand, state: ProjectedStat
   const known = knownEnvironmentsOf(name, state);
   if (known.has(environment)) return;
   if (known.size > 0) {
-    const message = `The registry knows ${name} only in ${[...known].sort().join(' and ')}, and not in ${environment}. Name the environment that you mean.`;
+    const message = `The registry knows ${name} only in ${formatList([...known].sort())}, and not in ${environment}. Name the environment that you mean.`;
     throw new RegistryError('service_not_found', message, { field: 'environment' });
   }
   const similar = similarNameTo(name, state);

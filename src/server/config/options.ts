@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { literalProblem } from '../../shared/base/text/literal-text.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
@@ -93,7 +94,7 @@ function brokenRules(values: Partial<OptionValues>, given: ReadonlyMap<string, G
     .map(({ involves, reason }) => {
       const byDefault = (name: OptionName) => (given.has(name) ? 0 : 1);
       const named = [...involves].sort((a, b) => byDefault(a) - byDefault(b));
-      return `${named.map((name) => asWritten(name, given.get(name))).join(' and ')}: ${reason}`;
+      return `${formatList(named.map((name) => asWritten(name, given.get(name))))}: ${reason}`;
     });
 }
 

@@ -1,5 +1,6 @@
 /** Words the errors for the refusals that concern environments. The state machine returns them without a text. */
 
+import { formatList } from '../base/text/formats.ts';
 import type { Crossing } from '../replicated/access/environments.ts';
 import { isPreview } from '../replicated/environment-names.ts';
 import { type EnvironmentRefusal, maxFurtherEnvironments } from '../replicated/environment-refusals.ts';
@@ -13,7 +14,7 @@ export function outsideEnvironments(
   environments: readonly string[],
   field = 'metadata.environment',
 ): RegistryError {
-  const allowed = environments.join(' or ') || 'no environment';
+  const allowed = formatList(environments, { word: 'or' }) || 'no environment';
   const limit = `This token may change only instances in ${allowed}`;
   const instance = `instance '${id}' of service '${name}'`;
   const place = environment === null ? 'have no environment' : `be in ${environment}`;

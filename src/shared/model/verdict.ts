@@ -3,6 +3,7 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { formatList } from '../base/text/formats.ts';
 import { type Phrase, phrase, typed } from '../base/text/phrases.ts';
 import { isFurther, isPreview } from '../replicated/environment-names.ts';
 import { membersService } from '../replicated/members-service.ts';
@@ -342,8 +343,8 @@ export function countClause(
   const { serving, served_before, failing_calls } = counts;
   const failing = countFailing(counts);
   if (failing === 0) return servingText(counts);
-  const [first, ...others] = failing_calls?.callers ?? [];
-  const callers = others.length > 2 ? 'several services' : [first, ...others].join(' or ');
+  const names = failing_calls?.callers ?? [];
+  const callers = names.length > 3 ? 'several services' : formatList(names, { word: 'or' });
   const words = `${failing === 1 ? 'fails' : 'fail'} calls from ${callers}`;
   if (served_before) return `${servingText(counts)}, and ${failing} ${words}`;
   return serving === 1 ? `its only instance ${words}` : `${failing} of ${serving} instances ${words}`;

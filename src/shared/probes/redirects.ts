@@ -1,3 +1,4 @@
+import { formatList } from '../base/text/formats.ts';
 import { asOutput } from '../model/checks/probe-results.ts';
 import type { Check, CheckResult } from '../replicated/checks/checks.ts';
 
@@ -45,6 +46,6 @@ export function withRedirect<Result extends CheckResult>(
     ...(hasLeftOrigin && body !== undefined && !lostMethod ? ['dropped the body of the check'] : []),
   ];
   const place = hasLeftOrigin ? ' to another origin' : '';
-  const effect = losses.length > 0 ? `, which ${losses.join(' and ')}. Make the final URL the target` : '';
+  const effect = losses.length > 0 ? `, which ${formatList(losses)}. Make the final URL the target` : '';
   return { ...result, output: asOutput(`${result.output} after a redirect (HTTP ${status})${place}${effect}`) };
 }

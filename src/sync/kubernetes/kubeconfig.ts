@@ -6,6 +6,7 @@ import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { decodeSavedText, placeIn } from '../../shared/base/text/saved-text.ts';
 import { keepTypedDigits } from '../../shared/base/text/yaml-numbers.ts';
 import { OriginError } from '../origin-error.ts';
@@ -252,7 +253,7 @@ function parsePlugin(
   if (!apiVersion || !pluginVersions.includes(apiVersion)) {
     throw invalid(
       `${plugin} has ${apiVersion ? `the unsupported apiVersion "${apiVersion}"` : 'no apiVersion'}`,
-      `set exec.apiVersion to ${pluginVersions.join(' or ')}`,
+      `set exec.apiVersion to ${formatList(pluginVersions, { word: 'or' })}`,
     );
   }
   if (interactiveMode === 'Always') {

@@ -1,14 +1,14 @@
+import { formatDuration } from '../../shared/base/text/formats.ts';
 import { resultText } from '../../shared/model/differences.ts';
 import { isProbed } from '../../shared/replicated/checks/checks.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
-import { exactDuration } from './time.tsx';
 
 /** Lists the result, the target and the options of each check as name-value pairs, for the details of a record. */
 export function fieldsOfChecks({
   checks = [],
 }: Pick<InstanceRecord, 'checks'>): readonly (readonly [string, string])[] {
   return checks.flatMap(({ id, type, target, interval, timeout, status, output, since, ...options }) => {
-    const probe = `${type} ${target} every ${exactDuration(interval)}, timeout ${exactDuration(timeout)}`;
+    const probe = `${type} ${target} every ${formatDuration(interval, 'exact')}, timeout ${formatDuration(timeout, 'exact')}`;
     const fields = { since, ...(isProbed({ type }) && { probe }), ...options };
     return [
       [`checks.${id}`, resultText({ status, output })] as const,

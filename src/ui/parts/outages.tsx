@@ -1,4 +1,4 @@
-import { Fragment } from 'preact';
+import { punctuateList } from '../../shared/base/text/formats.ts';
 import type { Problem } from '../../shared/model/overview.ts';
 import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
@@ -32,6 +32,11 @@ export function NeedAttention({ services }: { readonly services: number }) {
 export function Outages({ problems, linkOf = (name) => linkTo('services', name) }: OutagesProps) {
   const { services: down, text } = worstOutages(problems);
   if (down.length === 0) return null;
+  const links = down.slice(0, maxNames).map((service) => (
+    <a key={service} class={classOfName(service)} href={linkOf(service)}>
+      {service}
+    </a>
+  ));
   const isOne = down.length === 1;
   const verb = hasLeader.value ? (isOne ? 'is' : 'are') : isOne ? 'was' : 'were';
   return (
@@ -39,14 +44,7 @@ export function Outages({ problems, linkOf = (name) => linkTo('services', name) 
       {down.length > maxNames ? (
         <a href={linkTo('services', null, { status: 'attention' })}>{count(down.length)} services</a>
       ) : (
-        down.map((service, i) => (
-          <Fragment key={service}>
-            {i > 0 && ' and '}
-            <a class={classOfName(service)} href={linkOf(service)}>
-              {service}
-            </a>
-          </Fragment>
-        ))
+        punctuateList(links)
       )}
       {` ${verb} ${text}.`}
     </span>

@@ -1,5 +1,6 @@
 import { computed } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
+import { datelessMs, formatDuration, formatLocalTime } from '../../shared/base/text/formats.ts';
 import { nowMs } from '../live/clock.ts';
 import { connection } from '../live/freshness.ts';
 
@@ -14,35 +15,15 @@ export function secondsUntil(time: string): number {
   return Math.max(0, (Date.parse(time) - nowMs.value - clockOffsetMs.value) / 1_000);
 }
 
-/** Formats a rounded duration, such as `12 s`, `5 min` or `3 d`. */
-export function duration(seconds: number): string {
-  if (seconds < 100) return `${Math.floor(seconds)} s`;
-  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
-  if (seconds < 36 * 3_600) return `${Math.round(seconds / 3_600)} h`;
-  return `${Math.round(seconds / 86_400)} d`;
-}
-
 /** Formats a countdown, such as `in 14 s`. It ends with `now`, and never shows `in 0 s`. */
 export function inSeconds(seconds: number): string {
-  return seconds > 0 ? `in ${duration(Math.ceil(seconds))}` : 'now';
-}
-
-const exactUnits = [
-  [86_400, 'd'],
-  [3_600, 'h'],
-  [60, 'min'],
-] as const;
-
-/** Formats a configured duration without rounding it, such as `150 s`, `100 min` or `2 h`. */
-export function exactDuration(seconds: number): string {
-  const [size, unit] = exactUnits.find(([size]) => seconds >= 2 * size && seconds % size === 0) ?? [1, 's'];
-  return `${seconds / size} ${unit}`;
+  return seconds > 0 ? `in ${formatDuration(Math.ceil(seconds))}` : 'now';
 }
 
 /** Shows the time that has passed since `time`, with the exact time as a tooltip. */
 export function Since({ time, suffix = '' }: { readonly time: string; readonly suffix?: string }) {
   // The text is a signal, so each second updates only the text node and does not render the component again.
-  const since = useMemo(() => computed(() => duration(secondsSince(time))), [time]);
+  const since = useMemo(() => computed(() => formatDuration(secondsSince(time))), [time]);
   return (
     <time dateTime={time} title={exactTime(time)}>
       {since}
@@ -65,21 +46,6 @@ const hourMs = 3_600_000;
  */
 const hour = computed(() => Math.floor(nowMs.value / hourMs));
 
-// The formats are created once, because creating one takes longer than using it for a hundred rows.
-const dayFormat = new Intl.DateTimeFormat(undefined, {
-  hourCycle: 'h23',
-  day: 'numeric',
-  month: 'short',
-  hour: '2-digit',
-  minute: '2-digit',
-});
-const timeFormat = new Intl.DateTimeFormat(undefined, {
-  hourCycle: 'h23',
-  hour: '2-digit',
-  minute: '2-digit',
-  second: '2-digit',
-});
-
 const zoneFormat = new Intl.DateTimeFormat(undefined, { timeZoneName: 'short' });
 
 /** Returns the name of the browser's time zone, such as `UTC` or `GMT+2`. */
@@ -89,12 +55,12 @@ export function timeZone(): string {
 
 /** Tests whether a time is so long ago that it needs a date as well as the time of day. */
 export function isLongAgo(time: string): boolean {
-  return hour.value - Date.parse(time) / hourMs > 20;
+  return hour.value * hourMs - Date.parse(time) > datelessMs;
 }
 
 /** Formats the time of day, and adds the date if the time is long ago. */
 export function clockTime(time: string): string {
-  return (isLongAgo(time) ? dayFormat : timeFormat).format(new Date(time));
+  return formatLocalTime(time, hour.value * hourMs);
 }
 
 const utcTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { wantsColour } from '../../../src/cli/terminal/command-io.ts';
-import { printable, renderData, renderDuration, renderTable } from '../../../src/cli/terminal/output.ts';
+import { printable, renderData, renderTable } from '../../../src/cli/terminal/output.ts';
 
 const columns = [
   { title: 'ID', value: (row: string) => row },
@@ -68,18 +68,5 @@ describe('colour', () => {
     expect(wantsColour(terminal, { NO_COLOR: '1' })).toBe(false);
     expect(wantsColour(terminal, { NO_COLOR: '' })).toBe(true);
     expect(wantsColour(terminal, { TERM: 'dumb' })).toBe(false);
-  });
-});
-
-describe('a duration', () => {
-  it.each([
-    [0.9, '0s'],
-    [59.9, '59s'],
-    [60, '1m00s'],
-    [3_599, '59m59s'],
-    [3_725, '1h02m'],
-    [90_000, '25h00m'],
-  ])('of %d seconds reads %s', (seconds, text) => {
-    expect(renderDuration(seconds)).toBe(text);
   });
 });

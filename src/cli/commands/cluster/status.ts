@@ -1,4 +1,5 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { writeLocally } from '../../../shared/base/text/phrases.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
@@ -25,15 +26,7 @@ import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import {
-  type Colour,
-  type Column,
-  paint,
-  printable,
-  renderData,
-  renderDuration,
-  renderTable,
-} from '../../terminal/output.ts';
+import { type Colour, type Column, paint, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { renderGap, renderOverview, troubleText } from '../../terminal/overview.ts';
 import { notesIn, problemsIn } from '../../terminal/verdicts.ts';
 
@@ -57,7 +50,7 @@ const columns: readonly Column<MemberStatus>[] = [
   { title: 'LAG', value: ({ lag }) => (lag === null ? '?' : String(lag)) },
   {
     title: 'UPTIME',
-    value: (member) => (member.reachable && member.version ? renderDuration(member.uptime_seconds) : '?'),
+    value: (member) => (member.reachable && member.version ? formatDuration(member.uptime_seconds, 'compact') : '?'),
   },
   { title: 'VERSION', value: ({ version }) => version || '?' },
   { title: 'REST', value: (member) => member.rest_address || '?' },
@@ -82,7 +75,10 @@ const regionColumns: readonly Column<SourceRecord>[] = [
   { title: 'DISTANCE', value: ({ distance }) => String(distance ?? '?') },
   stateColumn,
   instancesColumn,
-  { title: 'LAG', value: ({ age, synced_at }) => (synced_at === null ? 'never in sync' : renderDuration(age)) },
+  {
+    title: 'LAG',
+    value: ({ age, synced_at }) => (synced_at === null ? 'never in sync' : formatDuration(age, 'compact')),
+  },
   { title: 'FOLLOWER', value: ({ holder }) => holder ?? '-' },
 ];
 
@@ -91,7 +87,10 @@ const sourceColumns: readonly Column<SourceRecord>[] = [
   { title: 'KIND', value: ({ kind }) => kind },
   stateColumn,
   instancesColumn,
-  { title: 'IN SYNC', value: ({ age, synced_at }) => (synced_at === null ? 'never' : `${renderDuration(age)} ago`) },
+  {
+    title: 'IN SYNC',
+    value: ({ age, synced_at }) => (synced_at === null ? 'never' : `${formatDuration(age, 'compact')} ago`),
+  },
   { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
 ];
 
@@ -163,7 +162,7 @@ function renderNextStep(status: ClusterStatus): string {
 
 function renderAge(ageMs: number, colour: boolean): string {
   if (ageMs === 0) return '';
-  const effect = Number.isFinite(ageMs) ? `can be ${renderDuration(ageMs / 1_000)} old` : 'is not shown';
+  const effect = Number.isFinite(ageMs) ? `can be ${formatDuration(ageMs / 1_000, 'compact')} old` : 'is not shown';
   return `\n${paint(`No member with current data responded, so the state of the services ${effect}.`, 'yellow', colour)}\n`;
 }
 

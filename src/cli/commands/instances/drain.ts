@@ -1,4 +1,5 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
 import { isBeyondReadLimit, unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { unservedText } from '../../../shared/model/advice/unserved.ts';
@@ -236,7 +237,7 @@ export function drainWarningOf(
     each.serving > 0 && !isFurther(each.environment) ? (each.environment ?? []) : [],
   );
   if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;
-  const moved = `clients that name no environment move to ${serving.join(' and ')}`;
+  const moved = `clients that name no environment move to ${formatList(serving)}`;
   return `${name} is ${word} in ${environment}: no other instance is up there, so ${moved}`;
 }
 
@@ -266,6 +267,5 @@ async function idsHint(client: ManifestClient, name: string): Promise<string> {
   const ids = (await client.getInstances(name)).map(({ id }) => id);
   if (ids.length === 0)
     return `no instance of ${name} is registered; run "chora-manifest services" to see all services`;
-  const more = ids.length > maxNamedIds ? `, and ${ids.length - maxNamedIds} more` : '';
-  return `the instances of ${name} are ${ids.slice(0, maxNamedIds).join(', ')}${more}`;
+  return `the instances of ${name} are ${formatList(ids, { most: maxNamedIds })}`;
 }

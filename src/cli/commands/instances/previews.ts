@@ -1,3 +1,4 @@
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { Preview } from '../../../shared/model/dependencies.ts';
 import { verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
@@ -5,12 +6,15 @@ import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../opt
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { type Column, printable, renderData, renderDuration, renderTable } from '../../terminal/output.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 const columns: readonly Column<Preview>[] = [
   { title: 'PREVIEW', value: ({ environment }) => environment },
   { title: 'BASE', value: ({ base }) => base },
-  { title: 'AGE', value: ({ since }) => renderDuration(Math.max(0, Date.now() - Date.parse(since)) / 1_000) },
+  {
+    title: 'AGE',
+    value: ({ since }) => formatDuration(Math.max(0, Date.now() - Date.parse(since)) / 1_000, 'compact'),
+  },
   { title: 'OWN SERVICES', value: describeServices },
 ];
 

@@ -1,12 +1,13 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
+import { formatLocalTime } from '../../../shared/base/text/formats.ts';
 import type { LockKey, LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { type Column, localTime, printable, renderData, renderTable } from '../../terminal/output.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 interface LocksFlags extends ConnectionFlags, Pick<LockKey, 'environment'> {}
 
@@ -19,7 +20,7 @@ const columns: readonly Column<LockRecord>[] = [
     colour: ({ holder }) => (holder && !holder.revoked ? 'green' : 'yellow'),
   },
   { title: 'TOKEN', value: ({ holder }) => String(holder?.fencing_token ?? '-') },
-  { title: 'SINCE', value: ({ holder }) => (holder ? localTime(holder.since) : '-') },
+  { title: 'SINCE', value: ({ holder }) => (holder ? formatLocalTime(holder.since) : '-') },
   { title: 'WAITING', value: ({ waiting }) => String(waiting) },
   { title: 'HOLDER', value: ({ holder }) => holder?.owner ?? '-' },
 ];

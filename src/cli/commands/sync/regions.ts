@@ -1,4 +1,5 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { defaultDistance, localDatacenter } from '../../../shared/replicated/datacenters.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
@@ -24,7 +25,7 @@ const columns: readonly Column<Region>[] = [
     colour: ({ state }) => (state === 'local' ? null : (stateColours[state] ?? null)),
   },
   { title: 'INSTANCES', value: ({ instances }) => String(instances) },
-  { title: 'AGE', value: ({ age }) => (age === null ? '-' : ageText(age)) },
+  { title: 'AGE', value: ({ age }) => (age === null ? '-' : formatDuration(age, 'compact')) },
 ];
 
 export function addRegionsCommand(program: CommandWithHelp, io: CommandIo): void {
@@ -62,9 +63,4 @@ async function list(flags: ConnectionFlags, io: CommandIo): Promise<void> {
   const table = `${renderTable(columns, regions, io.colour, widthOf(io))}\n${omissionsOf(others)}`;
   io.write((await renderData(regions, flags.output)) ?? table);
   if (others.length === 0) hint(io, 'This cluster copies no other region. "chora-manifest sync manifest" adds one.\n');
-}
-
-function ageText(seconds: number): string {
-  if (seconds < 120) return `${Math.floor(seconds)}s`;
-  return seconds < 7_200 ? `${Math.floor(seconds / 60)}m` : `${Math.floor(seconds / 3_600)}h`;
 }

@@ -1,11 +1,12 @@
 import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
+import { formatLocalTime } from '../../../shared/base/text/formats.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { type Column, localTime, printable, renderData, renderTable } from '../../terminal/output.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 export const stateColours = { current: 'green', behind: 'yellow', stale: 'red' } as const;
 
@@ -14,7 +15,7 @@ const columns: readonly Column<SourceRecord>[] = [
   { title: 'KIND', value: ({ kind, remote }) => (remote ? `${kind} (remote)` : kind) },
   { title: 'STATE', value: ({ state }) => state, colour: ({ state }) => stateColours[state] ?? null },
   { title: 'INSTANCES', value: ({ instances }) => String(instances) },
-  { title: 'SYNCED', value: ({ synced_at }) => (synced_at === null ? 'never' : localTime(synced_at)) },
+  { title: 'SYNCED', value: ({ synced_at }) => (synced_at === null ? 'never' : formatLocalTime(synced_at)) },
   { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
 ];
 

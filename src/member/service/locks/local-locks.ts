@@ -1,3 +1,4 @@
+import { formatList } from '../../../shared/base/text/formats.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import {
   cursorAfterLock,
@@ -197,7 +198,7 @@ function memoryOfListed({ holder, next }: LockRecord): number {
 /** A lock without an environment is outside every list, as an instance is. */
 function requireWithin(lock: LockKey, { environments }: ServedOptions): void {
   if (!environments || coversEnvironment(environments, lock.environment)) return;
-  const allowed = environments.join(' or ') || 'no environment';
+  const allowed = formatList(environments, { word: 'or' }) || 'no environment';
   const message = `This token may use only locks in ${allowed}, and not ${describe(lock)}. Set environment to ${allowed}, or use another token.`;
   throw new RegistryError('forbidden', message, { field: 'environment' });
 }

@@ -1,6 +1,7 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../projections/history/call-report-store.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';
 import { outsideEnvironments } from '../../../shared/model/environment-errors.ts';
@@ -44,7 +45,7 @@ function copyOf(address = ''): string {
 
 function checkCaller({ catalog }: State, caller: CallingService, { environments, onNode }: ServedOptions): void {
   if (environments && !coversEnvironment(environments, caller.environment)) {
-    const message = `This token may report only for callers in ${environments.join(' or ')}. Set the environment of the caller, or use another token.`;
+    const message = `This token may report only for callers in ${formatList(environments, { word: 'or' })}. Set the environment of the caller, or use another token.`;
     throw new RegistryError('forbidden', message, { field: 'caller.environment' });
   }
   const listed = catalog.headerOf(caller.name, caller.id)?.registration;

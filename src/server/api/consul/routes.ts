@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import {
   agentHealthResponse,
   consulVersion,
@@ -114,7 +115,10 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
       refuseUnnormalizedWrite(method, partsOf(url).path);
       if (!isWrongMethod) throw new RegistryError('not_found', message);
       reply.header('allow', allowed.join(', '));
-      throw new RegistryError('method_not_allowed', `method ${method} not allowed. Use ${allowed.join(' or ')}.`);
+      throw new RegistryError(
+        'method_not_allowed',
+        `method ${method} not allowed. Use ${formatList(allowed, { word: 'or' })}.`,
+      );
     };
     const unserved = path.endsWith('{name}') ? [] : methods.filter((method) => !allowed.includes(method));
     // `prepare` refuses the request before its body is parsed, because the body need not be JSON.

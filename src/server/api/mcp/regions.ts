@@ -1,6 +1,7 @@
 /** This file tells an agent about the copies of other regions (docs/regions.md). */
 
 import type { Eventually } from '../../../shared/base/eventually.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { ReadResponse } from '../../../shared/model/service.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/replicated/datacenters.ts';
@@ -46,7 +47,7 @@ export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput |
   if (nearestFirst.length === 0) return undefined;
   const names = nearestFirst.slice(0, maxItems).map(({ name }) => name);
   return {
-    region_hint: `Only this region was searched. If no result fits, call list_services with datacenter ${names.join(' or ')}.`,
+    region_hint: `Only this region was searched. If no result fits, call list_services with datacenter ${formatList(names, { word: 'or' })}.`,
   };
 }
 

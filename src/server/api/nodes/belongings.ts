@@ -1,6 +1,7 @@
 /** Finds what goes with a node when it is removed. The names of nodes are in lower case here. */
 
 import { longStep, slice } from '../../../shared/base/slices.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { isExternal } from '../../../shared/model/nodes/node-records.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
@@ -74,9 +75,8 @@ export function refuseNodeInUse(node: string, instances: readonly Instance[], se
     ...sessions.filter(({ lifeMs }) => lifeMs !== null).map(({ id }) => `session ${id}`),
   ];
   if (alive.length === 0) return;
-  const more = alive.length > maxNamedInRefusal ? ` and ${alive.length - maxNamedInRefusal} more` : '';
   throw new RegistryError(
     'validation_error',
-    `The node ${node} is still in use: ${alive.slice(0, maxNamedInRefusal).join(', ')}${more}. Stop these programs, and remove their instances and sessions or wait until those time out. To end only the host's access, use "chora-manifest token delete".`,
+    `The node ${node} is still in use: ${formatList(alive, { most: maxNamedInRefusal })}. Stop these programs, and remove their instances and sessions or wait until those time out. To end only the host's access, use "chora-manifest token delete".`,
   );
 }

@@ -8,6 +8,7 @@ import fastify, {
   LogController,
 } from 'fastify';
 import { asSparse } from '../../../shared/base/sparse-objects.ts';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { HostCheck } from '../../../shared/listeners/host-check.ts';
 import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -287,7 +288,7 @@ function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
     const isHeartbeat = request.method === 'PUT' && path.endsWith('/heartbeat');
     const advice = isHeartbeat
       ? 'A heartbeat needs the id of the instance: /v1/services/{name}/{id}/heartbeat.'
-      : `Use ${allowed.join(' or ')}.`;
+      : `Use ${formatList(allowed, { word: 'or' })}.`;
     throw new RegistryError('method_not_allowed', `This path does not support ${request.method}. ${advice}`, {
       field: 'method',
       value: request.method,

@@ -1,8 +1,8 @@
+import { formatList } from '../../base/text/formats.ts';
+
 /** Sorts the names and joins them as `a, b and c`. */
 export function names(ids: readonly string[]): string {
-  const sorted = [...ids].sort();
-  const last = sorted.pop() ?? 'nobody';
-  return sorted.length === 0 ? last : `${sorted.join(', ')} and ${last}`;
+  return formatList(ids.toSorted()) || 'nobody';
 }
 
 /** Returns the names followed by the matching form of a verb: `a runs`, or `a and b run`. */

@@ -1,3 +1,4 @@
+import { formatList } from '../../base/text/formats.ts';
 import { isStandbyOrReplica } from '../member-role.ts';
 import type { ClusterStatus } from '../service.ts';
 import { inviteCommand, memberCommand, names, namesWith, removeCommand, useRecover } from './advice-text.ts';
@@ -71,7 +72,10 @@ export function stepsForUnreachable(status: Known): readonly string[] {
     const replace =
       others.length === 1
         ? `If its data is lost, replace it: run ${memberCommand(`replace ${others[0]}`)}`
-        : `Replace the members whose data is lost: run ${others.map((id) => memberCommand(`replace ${id}`)).join(' or ')}`;
+        : `Replace the members whose data is lost: run ${formatList(
+            others.map((id) => memberCommand(`replace ${id}`)),
+            { word: 'or' },
+          )}`;
     steps.push(`Restart ${names(others)}, or restore the connection. ${replace}.`);
   }
   for (const id of learners)

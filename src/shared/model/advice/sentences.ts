@@ -1,3 +1,4 @@
+import { formatDuration, formatList } from '../../base/text/formats.ts';
 import { enrolAgain } from '../nodes/enrol-again.ts';
 import { memberCommand, names, namesWith, removeCommand, seeRecovery } from './advice-text.ts';
 import type { Finding } from './findings.ts';
@@ -16,17 +17,10 @@ const whileItLeads = (id?: string) =>
   ` While ${id} leads, all writes are slow and failed instances are detected late, so let another member lead: run ${memberCommand('transfer-leader NODE-ID')}.`;
 const checkNetwork = (id: string | undefined, leader: string) =>
   `the cluster works with the leader ${leader}. Check the network between ${id} and ${leader}, also for the loss of large packets (MTU)`;
-const dataOf = (time: string, ageMs: number) => `its data of ${time}, which is ${ageText(ageMs)} old`;
+const dataOf = (time: string, ageMs: number) => `its data of ${time}, which is ${formatDuration(ageMs / 1_000)} old`;
 const keepRestored = (old: Ids) => `To continue with the new cluster, stop ${moveAway(old)} with --join true.`;
 const restoredAndOld = (ids: Ids, old: Ids) =>
   `${names(ids)} began a new cluster with a backup, and ${namesWith(old, 'runs', 'run')} with the data of the old cluster`;
-
-/** Uses the largest unit that occurs at least twice in the age. */
-function ageText(ageMs: number): string {
-  const units = { days: 86_400_000, hours: 3_600_000, minutes: 60_000 };
-  const [unit, unitMs] = Object.entries(units).find(([, ms]) => ageMs >= 2 * ms) ?? ['seconds', 1_000];
-  return `${Math.floor(Math.max(0, ageMs) / unitMs)} ${unit}`;
-}
 
 /** Advises against removing a member whose name was used to try out a backup. The real member may merely be stopped. */
 const ifTrial = (ids: Ids) =>
@@ -125,7 +119,7 @@ const describe = {
   'directory-foreign': (ids, others: Ids) =>
     `The data of ${names(ids)} is from another cluster than the data of ${names(others)}. ${ifMistaken(others, ids)}`,
   'needs-replacement': (ids, inMemory?: string) =>
-    `${putBackOr(ids, inMemory)} replace ${names(ids)}, which loses no data: run ${ids.map((id) => memberCommand(`replace ${id}`)).join(' and ')} on another member. ` +
+    `${putBackOr(ids, inMemory)} replace ${names(ids)}, which loses no data: run ${formatList(ids.map((id) => memberCommand(`replace ${id}`)))} on another member. ` +
     `Then stop ${names(ids)}, and use the printed ${ids.length === 1 ? 'command instead, with an empty data directory' : 'commands instead, with empty data directories'}.`,
   'needs-joining': (ids, inMemory?: string) =>
     `${putBackOr(ids, inMemory)} stop ${names(ids)}, and start it with an empty data directory and --join true.`,

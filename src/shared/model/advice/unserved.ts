@@ -1,3 +1,4 @@
+import { formatList } from '../../base/text/formats.ts';
 import type { TrafficState } from '../../replicated/conditions.ts';
 import type { Unserved } from '../overview.ts';
 import { interfaceNames, type TrafficInterface } from '../traffic.ts';
@@ -39,15 +40,11 @@ export function unservedText({ interfaces, states }: Unserved): string {
     .map((name) => interfaceNames[name as TrafficInterface] ?? name);
   const environments = interfaces.filter(isLeaderLookup).flatMap((name) => name.split('.').slice(1));
   const lacks = [
-    names.length > 0 && `no instance in ${alternatives(names)}`,
+    names.length > 0 && `no instance in ${formatList(names, { word: 'or' })}`,
     interfaces.includes(leaderLookup)
       ? 'no leader'
-      : environments.length > 0 && `no leader in ${alternatives(environments)}`,
+      : environments.length > 0 && `no leader in ${formatList(environments, { word: 'or' })}`,
   ];
   const why = states.map((state) => statePhrases[state as TrafficState] ?? state);
   return `${lacks.filter(Boolean).join(', and ')} (${why.join(', ')})`;
-}
-
-function alternatives(names: readonly string[]): string {
-  return names.length > 1 ? `${names.slice(0, -1).join(', ')} or ${names.at(-1)}` : names.join();
 }

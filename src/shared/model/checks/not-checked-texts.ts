@@ -1,11 +1,11 @@
 /** The words of the reports that cover all services which nothing checks. */
 
+import { formatList } from '../../base/text/formats.ts';
 import { type NotChecked, notChecked } from './not-checked.ts';
 
 /** Names the services, as in "db, mail and 3 more". */
 export function nameNotChecked({ services, services_total }: NotChecked): string {
-  const more = services_total - services.length;
-  return services.join(', ') + (more > 0 ? ` and ${more} more` : '');
+  return formatList(services, { total: services_total });
 }
 
 /** Returns the sentence with which reports on all services say what the missing checks mean. */

@@ -1,5 +1,6 @@
 /** The words of a drain that the guard refuses. */
 
+import { formatList } from '../../base/text/formats.ts';
 import type { Shortfall, UncountedInstance } from '../../replicated/drains/guard.ts';
 import { RegistryError } from '../../replicated/errors.ts';
 
@@ -51,8 +52,7 @@ function remaining(shortfall: Shortfall): string {
   const counting = shortfall.counting.map((id) => labelOf(id, shortfall));
   if (counting_total === 0) return 'none';
   if (counting_total > maxInSentence) return `only ${counting_total}`;
-  const first = counting.slice(0, -1).join(', ');
-  return `only ${first && `${first} and `}${counting.at(-1)}`;
+  return `only ${formatList(counting)}`;
 }
 
 function uncountedText({ id, why, since }: UncountedInstance, shortfall: Shortfall): string {

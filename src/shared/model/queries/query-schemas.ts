@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { z } from 'zod';
+import { formatList } from '../../base/text/formats.ts';
 import { allEnvironments, environmentProblem, isEnvironment, longName } from '../../replicated/environment-names.ts';
 import { parseVersionRange } from '../../replicated/queries/filters.ts';
 import { wholeFrom } from '../../replicated/validation/common-schemas.ts';
@@ -100,9 +101,7 @@ export const querySchemas = {
   initial: truth,
   consul: truth,
   progress: wholeFrom(1, 15),
-  type: z.array(
-    z.enum(changeTypes, { error: `must be ${changeTypes.slice(0, -1).join(', ')} or ${changeTypes.at(-1)}` }),
-  ),
+  type: z.array(z.enum(changeTypes, { error: `must be ${formatList(changeTypes, { word: 'or' })}` })),
   since: time,
   until: time,
   before: revision,

@@ -1,6 +1,6 @@
-import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { addressFrom } from '../../../shared/base/loopback.ts';
+import { formatDuration, formatList, punctuateList } from '../../../shared/base/text/formats.ts';
 import { writeBlockers } from '../../../shared/model/advice/commit-ability.ts';
 import { nextStep } from '../../../shared/model/advice/next-step.ts';
 import { roleOf } from '../../../shared/model/member-role.ts';
@@ -18,7 +18,7 @@ import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { MemberNames } from '../../parts/short-name.tsx';
-import { duration, Since, secondsSince } from '../../parts/time.tsx';
+import { Since, secondsSince } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
@@ -49,7 +49,9 @@ const Cluster: PageComponent = ({ query }) => {
       {figures && (
         <section class="load">
           <div class="heading">
-            <h2>Last {duration((figures.members[shown]?.memory_bytes.length ?? 0) * figures.interval_seconds)}</h2>
+            <h2>
+              Last {formatDuration((figures.members[shown]?.memory_bytes.length ?? 0) * figures.interval_seconds)}
+            </h2>
             {ids.map((id) => (
               <a
                 key={id}
@@ -124,7 +126,7 @@ function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
           </select>
         </label>{' '}
         {silent.length > 0 && !silent.includes(id) && (
-          <span class="warn">{`The commands are for ${id}, not for ${silent.join(' or ')}. `}</span>
+          <span class="warn">{`The commands are for ${id}, not for ${formatList(silent, { word: 'or' })}. `}</span>
         )}
         {leader === null && !anyLeads(status) && 'These commands need a leader. '}
         Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
@@ -180,8 +182,8 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
 
 function Elected({ since }: { readonly since: string }) {
   const seconds = secondsSince(since);
-  if (seconds < recentSeconds) return <>Elected {duration(seconds)} ago.</>;
-  return <span class="soft">No election in {duration(seconds)}.</span>;
+  if (seconds < recentSeconds) return <>Elected {formatDuration(seconds)} ago.</>;
+  return <span class="soft">No election in {formatDuration(seconds)}.</span>;
 }
 
 function unreachable(members: readonly MemberStatus[]): readonly MemberStatus[] {
@@ -215,7 +217,9 @@ function Members({ members }: { readonly members: readonly MemberStatus[] }) {
             <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
             <td class="number">{member.applied_index === 0 ? '–' : count(member.applied_index)}</td>
             <td class="number wide">{member.figures?.sync_ms ? `${member.figures.sync_ms} ms` : '–'}</td>
-            <td class="number wide">{member.reachable && member.version ? duration(member.uptime_seconds) : '–'}</td>
+            <td class="number wide">
+              {member.reachable && member.version ? formatDuration(member.uptime_seconds) : '–'}
+            </td>
             <td class="wide">{member.version}</td>
             <td class="wide mono">{member.rest_address}</td>
           </tr>
@@ -264,16 +268,15 @@ function OtherMembers({ members, children }: OtherMembersProps) {
     .map(({ id, rest_address }) => ({ id, url: addressFrom(location.hostname, rest_address) }))
     .filter(({ url }) => /^https?:/.test(url) && url !== location.origin);
   if (others.length === 0) return null;
+  const links = others.map(({ id, url }) => (
+    <a key={id} href={`${url}/ui/${location.hash}`}>
+      {id}
+    </a>
+  ));
   return (
     <>
       {` ${children} `}
-      {others.map(({ id, url }, i) => (
-        <Fragment key={id}>
-          {i > 0 && (i === others.length - 1 ? ' or ' : ', ')}
-          <a href={`${url}/ui/${location.hash}`}>{id}</a>
-        </Fragment>
-      ))}
-      .
+      {punctuateList(links, { word: 'or' })}.
     </>
   );
 }

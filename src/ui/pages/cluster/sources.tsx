@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { byDistance, sourceNow, useSources } from '../../parts/sources.ts';
-import { duration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 
 const regionWords = { title: 'Peer regions', name: 'Region', detail: 'Distance', holder: 'Follower', age: 'Lag' };
@@ -59,7 +59,7 @@ function SourceTable({ words, sources, children }: SourceTableProps) {
                 {count(instances)}
                 {omitted && ` of ${count(instances + omitted.count)}`}
               </td>
-              <td class="number">{synced_at === null ? 'never' : `${duration(age)}${remote ? '' : ' ago'}`}</td>
+              <td class="number">{synced_at === null ? 'never' : `${formatDuration(age)}${remote ? '' : ' ago'}`}</td>
             </tr>
           ))}
         </tbody>

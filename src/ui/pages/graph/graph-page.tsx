@@ -1,5 +1,5 @@
-import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { punctuateList } from '../../../shared/base/text/formats.ts';
 import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
 import { graphIn } from '../../../shared/model/environment-graph.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
@@ -278,21 +278,12 @@ function shownNames(names: readonly string[], total = names.length): readonly st
 
 /** Renders linked names as a part of a sentence, such as "a, b and 3 more". */
 function Names({ names, total = names.length }: NamesProps) {
-  const shown = shownNames(names, total);
-  const rest = total - shown.length;
-  return (
-    <>
-      {shown.map((name, i) => (
-        <Fragment key={name}>
-          {i > 0 && (i === shown.length - 1 && rest === 0 ? ' and ' : ', ')}
-          <a class={classOfName(name)} href={linkToSelect(name)}>
-            {name}
-          </a>
-        </Fragment>
-      ))}
-      {rest > 0 && ` and ${rest} more`}
-    </>
-  );
+  const links = shownNames(names, total).map((name) => (
+    <a key={name} class={classOfName(name)} href={linkToSelect(name)}>
+      {name}
+    </a>
+  ));
+  return <>{punctuateList(links, { total })}</>;
 }
 
 /** Reports an unknown service and suggests similar names, because the user may know only a part of the name. */

@@ -1,4 +1,5 @@
 import { useMemo, useState } from 'preact/hooks';
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
@@ -37,7 +38,7 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
       <PageTitle headline={names ? summary(folder, folders.length, keys.length) : 'The keys cannot be read.'}>
         {mayReadKey(identity, folder)
           ? "Programs read and write these keys through Consul's API."
-          : `You see only the keys that start with ${prefixes.join(' or ')}.`}
+          : `You see only the keys that start with ${formatList(prefixes, { word: 'or' })}.`}
       </PageTitle>
       <p class="bad" role="alert">
         {!!error && readFailureText(error)}
@@ -97,5 +98,5 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
 
 function summary(folder: string, folders: number, keys: number): string {
   const parts = [folders > 0 && counted(folders, 'folder'), keys > 0 && counted(keys, 'key')].filter(Boolean);
-  return `${parts.join(' and ') || 'No keys'}${folder && ` in ${folder}`}`;
+  return `${formatList(parts) || 'No keys'}${folder && ` in ${folder}`}`;
 }

@@ -1,9 +1,9 @@
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { exactDuration } from '../../parts/time.tsx';
 
 export function lockText({ name, environment }: LockRecord): string {
   return environment === undefined ? name : `${name} in ${environment}`;
@@ -25,7 +25,9 @@ export function RevokeDialog({ chosen, locks, onClose }: RevokeDialogProps) {
   const next = current?.next[0];
   const effects = [
     { text: `${holder.owner} loses the lock, and must stop its work.`, isWarning: true },
-    { text: `The lock is free when the holder has released it, or after ${exactDuration(holder.ttl)} at most.` },
+    {
+      text: `The lock is free when the holder has released it, or after ${formatDuration(holder.ttl, 'exact')} at most.`,
+    },
     { text: next === undefined ? 'No client waits for the lock.' : `${next} gets the lock next.` },
   ];
   const send = async () => {

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import { askConsul, freshness, readFailureText } from '../../consul/ask-consul.ts';
@@ -6,7 +7,6 @@ import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { exactDuration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
@@ -103,7 +103,7 @@ function SessionList({ identity, id }: SessionsProps) {
 
 function effectsOfEnding({ Behavior, LockDelay }: Session) {
   const isDeleting = Behavior === 'delete';
-  const delay = LockDelay > 0 ? `after ${exactDuration(Math.min(LockDelay / 1e9, 60))}` : 'at once';
+  const delay = LockDelay > 0 ? `after ${formatDuration(Math.min(LockDelay / 1e9, 60), 'exact')}` : 'at once';
   return [
     { text: `All keys that the session has locked are ${isDeleting ? 'deleted' : 'unlocked'}.`, isWarning: isDeleting },
     { text: `Another session can lock them ${delay}, even if the program has not stopped its work.`, isWarning: true },

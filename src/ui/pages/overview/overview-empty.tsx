@@ -1,9 +1,10 @@
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { imports } from '../../parts/client-imports.ts';
 import { Commands } from '../../parts/commands.tsx';
 import { Icon } from '../../parts/icon.tsx';
-import { exactDuration, Since } from '../../parts/time.tsx';
+import { Since } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 
 interface EmptyProps {
@@ -46,7 +47,7 @@ function Lease() {
   if (!ttl) return null;
   return (
     <>
-      <h2>Then send a heartbeat every {exactDuration(ttl.heartbeat_interval)}</h2>
+      <h2>Then send a heartbeat every {formatDuration(ttl.heartbeat_interval, 'exact')}</h2>
       <ol>
         <li>
           <Icon name="up" isNamed={false} /> <b>up</b>
@@ -54,11 +55,13 @@ function Lease() {
         </li>
         <li>
           <Icon name="unhealthy" isNamed={false} /> <b>unhealthy</b>
-          <p>{exactDuration(ttl.unhealthy_after)} without a heartbeat. Clients get healthy instances first.</p>
+          <p>
+            {formatDuration(ttl.unhealthy_after, 'exact')} without a heartbeat. Clients get healthy instances first.
+          </p>
         </li>
         <li>
           <Icon name="missing" isNamed={false} /> <b>removed</b>
-          <p>{exactDuration(ttl.remove_after)} without a heartbeat. Register it again to restore it.</p>
+          <p>{formatDuration(ttl.remove_after, 'exact')} without a heartbeat. Register it again to restore it.</p>
         </li>
       </ol>
     </>

@@ -1,4 +1,5 @@
 import { Fragment } from 'preact';
+import { formatList, punctuateList } from '../../../shared/base/text/formats.ts';
 import { isProbed, needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
@@ -18,32 +19,31 @@ export function Unreported() {
   const hasProbes = instances.some(({ checks }) => checks?.some(isProbed));
   const hasSources = instances.some(({ source }) => source !== undefined);
   const hasHeartbeats = !(hasProbes || hasSources) || instances.some(needsHeartbeats);
-  const awaited = [hasHeartbeats && 'heartbeats', hasProbes && 'check results', hasSources && 'a sync']
-    .filter(Boolean)
-    .join(' or ');
+  const awaited = [hasHeartbeats && 'heartbeats', hasProbes && 'check results', hasSources && 'a sync'];
+  const links = instances.map(({ name, id, metadata }) => (
+    <Fragment key={`${name} ${id}`}>
+      {!id.startsWith(name) && `${name} `}
+      <a href={linkTo('services', name, { instance: id })}>
+        <InstanceId id={instanceLabel({ name, id, metadata })} />
+      </a>
+    </Fragment>
+  ));
+  // The link sorts by instances that are up: a service with one such instance is no longer unknown.
+  const more = <a href={linkTo('services', null, { sort: 'up' })}>{count(others)} more</a>;
   return (
     <>
       <Icon name="unknown" isNamed={false} />
       <div>
         <p>
-          <b>Waiting for {awaited}</b>
+          <b>
+            Waiting for{' '}
+            {formatList(
+              awaited.filter((each) => each !== false),
+              { word: 'or' },
+            )}
+          </b>
           {instances.length > 0 && ' from '}
-          {instances.map(({ name, id, metadata }, i) => (
-            <Fragment key={`${name} ${id}`}>
-              {i > 0 && (i === instances.length - 1 && others === 0 ? ' and ' : ', ')}
-              {!id.startsWith(name) && `${name} `}
-              <a href={linkTo('services', name, { instance: id })}>
-                <InstanceId id={instanceLabel({ name, id, metadata })} />
-              </a>
-            </Fragment>
-          ))}
-          {others > 0 && (
-            <>
-              {' and '}
-              {/* The link sorts by instances that are up: a service with one such instance is no longer unknown. */}
-              <a href={linkTo('services', null, { sort: 'up' })}>{count(others)} more</a>
-            </>
-          )}
+          {punctuateList(others > 0 ? [...links, more] : links)}
         </p>
         <p class="soft">
           {hasHeartbeats &&

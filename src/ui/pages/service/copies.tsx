@@ -1,4 +1,5 @@
 import { useRef } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { allDatacenters } from '../../../shared/replicated/datacenters.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
@@ -9,7 +10,6 @@ import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { sourceNow } from '../../parts/sources.ts';
-import { duration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import './sections.css';
@@ -50,7 +50,7 @@ function Region({ region, copies }: { readonly region: SourceRecord; readonly co
         <b>{name}</b>{' '}
         <span class={colour || 'soft'}>
           {count(serving)} of {count(copies.length)} serving · {state !== 'current' && `${state}, `}
-          {synced_at === null ? 'never in sync' : `the copy is ${duration(age)} old`}
+          {synced_at === null ? 'never in sync' : `the copy is ${formatDuration(age)} old`}
         </span>
       </h3>
       <ul ref={list}>

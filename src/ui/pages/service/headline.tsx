@@ -1,3 +1,4 @@
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { DependencyGraph } from '../../../shared/model/dependencies.ts';
 import { belowMinimumText } from '../../../shared/model/drains/minimum-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
@@ -37,7 +38,7 @@ export function Headline({ summary, problem, graph }: HeadlineProps) {
 function versionsText(versions: readonly string[]): string {
   if (versions.length === 0) return '';
   if (versions.length === 1) return `Version ${versions[0]}. `;
-  return `Versions ${versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')}. `;
+  return `Versions ${versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : formatList(versions)}. `;
 }
 
 function countsOf(summary: ServiceSummary): string {

@@ -1,5 +1,6 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { formatDuration, formatList } from '../../../shared/base/text/formats.ts';
 import { hasOwnHeartbeats, isNotChecked, listOwnChecks, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
@@ -18,7 +19,7 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { onDemand } from '../../parts/on-demand.tsx';
 import { type ShownVerdict, shownCalls } from '../../parts/shown-verdict.ts';
-import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
+import { clockOffsetMs, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { capitalised, count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
 import type { Action } from './actions/actions.ts';
@@ -108,7 +109,8 @@ export function Instances(props: InstancesProps) {
         )}
         {common && (
           <span class="soft">
-            unhealthy after {exactDuration(common.unhealthy_after)}, removed after {exactDuration(common.remove_after)}
+            unhealthy after {formatDuration(common.unhealthy_after, 'exact')}, removed after{' '}
+            {formatDuration(common.remove_after, 'exact')}
           </span>
         )}
       </div>
@@ -179,7 +181,12 @@ function titleOfUpkeep(instances: readonly InstanceRecord[]): string {
   const used = new Set<string>(
     instances.map((each) => (each.source ? 'source' : endsWithLease(each) ? 'lease' : 'checks')),
   );
-  return capitalised(['lease', 'checks', 'source'].filter((each) => used.has(each)).join(' or ') || 'lease');
+  return capitalised(
+    formatList(
+      ['lease', 'checks', 'source'].filter((each) => used.has(each)),
+      { word: 'or' },
+    ) || 'lease',
+  );
 }
 
 function isEqual(one: Ttl, other: Ttl): boolean {
@@ -336,7 +343,7 @@ function Heartbeat({ instance: { status, last_heartbeat } }: Pick<LeaseProps, 'i
   const age = Math.max(0, (atMs + clockOffsetMs.value - Date.parse(last_heartbeat)) / 1_000);
   return (
     <time class={status === 'unhealthy' ? 'warn' : ''} dateTime={last_heartbeat} title={exactTime(last_heartbeat)}>
-      {`${duration(age)} ago`}
+      {`${formatDuration(age)} ago`}
     </time>
   );
 }
@@ -359,8 +366,8 @@ function Lease({ instance, nextRemovalAt }: LeaseProps) {
 }
 
 function Scale({ ttl: { unhealthy_after, remove_after } }: { readonly ttl: Ttl }) {
-  const [value = '', valueUnit] = exactDuration(unhealthy_after).split(' ');
-  const end = exactDuration(remove_after);
+  const [value = '', valueUnit] = formatDuration(unhealthy_after, 'exact').split(' ');
+  const end = formatDuration(remove_after, 'exact');
   const middle = end.endsWith(` ${valueUnit}`) ? value : `${value} ${valueUnit}`;
   const share = unhealthy_after / remove_after;
   // Show the middle label only if it fits between the labels at both ends. The estimate treats letters as digits, which

@@ -1,11 +1,12 @@
 import { useMemo } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { nowMs } from '../../live/clock.ts';
 import { isLost, shownAtMs } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { markedSteps, stepsFrom } from '../../parts/marked-steps.ts';
-import { clockOffsetMs, clockTime, exactDuration } from '../../parts/time.tsx';
+import { clockOffsetMs, clockTime } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { servingSteps } from './serving-steps.ts';
 import './serving-chart.css';
@@ -47,7 +48,11 @@ export function ServingChart({ name, instances, verdict }: ServingChartProps) {
         </h2>
         <span class="soft">{summary}</span>
       </div>
-      <div class="serving-plot soft" role="img" aria-label={`Serving instances in the last ${exactDuration(seconds)}`}>
+      <div
+        class="serving-plot soft"
+        role="img"
+        aria-label={`Serving instances in the last ${formatDuration(seconds, 'exact')}`}
+      >
         {steps.map(({ atMs, serving, hasFailingCalls }, i) => (
           <i
             key={i}
@@ -67,7 +72,7 @@ export function ServingChart({ name, instances, verdict }: ServingChartProps) {
         )}
         <span class="highest">{count(top)}</span>
         <span class="zero">0</span>
-        <span class="begin">{exactDuration(seconds)} ago</span>
+        <span class="begin">{formatDuration(seconds, 'exact')} ago</span>
         <span class="end">now</span>
       </div>
     </section>

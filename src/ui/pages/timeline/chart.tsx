@@ -1,8 +1,9 @@
 import { computed } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { HistoryPage } from '../../../shared/model/history.ts';
 import { nowMs } from '../../live/clock.ts';
-import { clockOffsetMs, duration } from '../../parts/time.tsx';
+import { clockOffsetMs } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';
 import './chart.css';
 
@@ -71,7 +72,7 @@ export function Chart({ page, at }: ChartProps) {
           <span key={label}>{timeOf(startMs + label * bars * stepMs)}</span>
         ))}
       </p>
-      <p class="spoken">{`At most ${counted(most, 'change')} in ${duration(page.interval_seconds)}`}</p>
+      <p class="spoken">{`At most ${counted(most, 'change')} in ${formatDuration(page.interval_seconds)}`}</p>
     </div>
   );
 }

@@ -1,11 +1,12 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../shared/model/history.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { duration, Since, secondsSince } from '../../parts/time.tsx';
+import { Since, secondsSince } from '../../parts/time.tsx';
 import { Tools } from '../../parts/tools.tsx';
 import { counted } from '../../parts/words.ts';
 import { linkTo, type PageRoute, unknownParameters } from '../../route.ts';
@@ -132,7 +133,7 @@ function Revision({ revision, query }: { readonly revision: number; readonly que
           <span class="soft">
             {selected.changes.length > 0
               ? 'does not exist'
-              : `is not in the history of the last ${duration(secondsSince(selected.searched_back_to))}`}
+              : `is not in the history of the last ${formatDuration(secondsSince(selected.searched_back_to))}`}
           </span>
         )
       )}

@@ -1,3 +1,4 @@
+import { formatList } from '../../../shared/base/text/formats.ts';
 import type { Shortfall } from '../../../shared/replicated/drains/guard.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { clockTime } from '../time.tsx';
@@ -19,8 +20,8 @@ export function RefusedDrain({ shortfall, instances, onForce }: RefusalProps) {
   return (
     <>
       <ul aria-label="Instances at the refusal">
-        <li>Counted: {listOf(counting, counting_total)}</li>
-        <li>Not counted: {listOf(uncounted, not_counting_total)}</li>
+        <li>Counted: {formatList(counting, { total: counting_total }) || 'none'}</li>
+        <li>Not counted: {formatList(uncounted, { total: not_counting_total }) || 'none'}</li>
       </ul>
       <label class="force">
         <input type="checkbox" onChange={({ currentTarget }) => onForce(currentTarget.checked)} /> Drain it below the
@@ -35,10 +36,4 @@ export function refusalText({ service, impossible }: Shortfall): string {
     ? `Wait for a restarting instance of ${service}, or start another one`
     : `Try again when more instances of ${service} are up`;
   return `The registry refused the drain, and nothing was changed. ${fix}.`;
-}
-
-function listOf(named: readonly string[], total: number): string {
-  return total > named.length
-    ? `${named.join(', ')} and ${count(total - named.length)} more`
-    : named.join(', ') || 'none';
 }

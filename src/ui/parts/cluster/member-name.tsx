@@ -1,6 +1,6 @@
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { MemberStatus } from '../../../shared/model/service.ts';
 import { Icon, type IconName } from '../icon.tsx';
-import { duration } from '../time.tsx';
 
 /**
  * Shows the name of a member with an icon for its role. Screen readers skip the icon, because the table has the role as
@@ -24,5 +24,5 @@ function iconOf({ role, reachable }: MemberStatus): IconName {
 /** Formats the time since the responding member last heard from this member. */
 export function lastContactOf({ last_contact_ms: ms }: MemberStatus): string {
   if (ms === null) return '–';
-  return ms < 1_000 ? `${ms} ms` : duration(ms / 1_000);
+  return ms < 1_000 ? `${ms} ms` : formatDuration(ms / 1_000);
 }

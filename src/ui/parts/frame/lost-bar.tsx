@@ -1,14 +1,14 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { nowMs } from '../../live/clock.ts';
 import { connection, hasLeader, isLost, knownAtMs } from '../../live/freshness.ts';
 import { isOffline } from '../../live/network.ts';
 import { retryNow } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
-import { duration } from '../time.tsx';
 import './lost-bar.css';
 
 function timeSince(atMs: number): string {
-  return duration(Math.max(0, nowMs.value - atMs) / 1_000);
+  return formatDuration(Math.max(0, nowMs.value - atMs) / 1_000);
 }
 
 /**

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { formatList } from '../../../../shared/base/text/formats.ts';
 import { RegistryError } from '../../../../shared/replicated/errors.ts';
 import { type KeyEntry, type KeyOperation, maxValueBytes } from '../../../../shared/replicated/keys/keys.ts';
 import { isWrite } from '../../../../shared/replicated/keys/transactions.ts';
@@ -86,7 +87,7 @@ function requireKey(key: string): void {
 function refuseTogether(request: RestRequest, names: readonly string[]): void {
   const sent = names.filter((name) => has(request, name));
   if (sent.length < 2) return;
-  throw new RegistryError('invalid_parameter', `Conflicting flags: ${sent.join(' and ')}. Send only one of them.`);
+  throw new RegistryError('invalid_parameter', `Conflicting flags: ${formatList(sent)}. Send only one of them.`);
 }
 
 /** A value that is not a number gets status 400, where Consul 1.7.3 returns 500. */

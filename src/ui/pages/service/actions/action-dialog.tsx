@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { formatList } from '../../../../shared/base/text/formats.ts';
 import { type DependencyGraph, related } from '../../../../shared/model/dependencies.ts';
 import { shortfallIn } from '../../../../shared/model/drains/refusal.ts';
 import type { Shortfall } from '../../../../shared/replicated/drains/guard.ts';
@@ -10,7 +11,7 @@ import { askMember } from '../../../access/ask-member.ts';
 import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
 import { RefusedDrain, refusalText } from '../../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../../parts/actions/failure-text.ts';
-import { count, counted } from '../../../parts/words.ts';
+import { counted } from '../../../parts/words.ts';
 import { type Action, labels, requestFor } from './actions.ts';
 import { effectsOf } from './effects.ts';
 
@@ -70,10 +71,9 @@ function dependentsText(graph: DependencyGraph, name: string): string {
   const all = related(graph, name, 'dependents', true);
   if (all.length === 0) return `No service declares that it needs ${name}.`;
   const direct = all.filter((service) => service.direct).map((service) => service.name);
-  const more = direct.length > shownDependents ? ` and ${count(direct.length - shownDependents)} more` : '';
   const indirect = all.length - direct.length;
   const others = indirect > 0 ? `, and indirectly by ${counted(indirect, 'other service')}` : '';
-  return `${name} is needed by ${direct.slice(0, shownDependents).join(', ')}${more}${others}.`;
+  return `${name} is needed by ${formatList(direct, { most: shownDependents })}${others}.`;
 }
 
 function explained(error: unknown, { id }: InstanceRecord): string {

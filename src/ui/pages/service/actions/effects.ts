@@ -1,3 +1,4 @@
+import { formatList } from '../../../../shared/base/text/formats.ts';
 import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
 import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
 import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../shared/model/traffic.ts';
@@ -21,8 +22,6 @@ export interface Effect {
   /** This is true if some callers may be left without a working instance. */
   readonly isWarning?: true;
 }
-
-const list = new Intl.ListFormat('en-GB');
 
 const hasPort = ({ interfaces }: InstanceRecord): boolean => endpointsOf(interfaces).length > 0;
 
@@ -138,7 +137,7 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
   const lost = Object.keys(instance.interfaces).filter(
     (type) => !serving.some(({ interfaces }) => Object.hasOwn(interfaces, type)),
   );
-  const lacking = `No other instance that is up${where} offers ${list.format(lost)}.`;
+  const lacking = `No other instance that is up${where} offers ${formatList(lost)}.`;
   return [{ text: `${remain} up${where}.` }, ...(lost.length > 0 ? [{ text: lacking, isWarning: true as const }] : [])];
 }
 
@@ -173,7 +172,7 @@ function lostListings(
     })
     .map(([through]) => interfaceNames[through]);
   return lost.length > 0
-    ? [{ text: `${list.format(lost)} will find no healthy instance${whereOf(instance, before)}.`, isWarning: true }]
+    ? [{ text: `${formatList(lost)} will find no healthy instance${whereOf(instance, before)}.`, isWarning: true }]
     : [];
 }
 
