@@ -2,7 +2,6 @@ import { type Sliced, slice, sorting } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { FailedRegion } from '../../shared/model/overview.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
@@ -51,30 +50,28 @@ export class FailedRegions {
   /** @param expired the expiries of the service's instances that were not replaced */
   *add(service: ListedService | undefined, expired: readonly RegistryEvent[]): Sliced<void> {
     let recorded: ReadonlyMap<number, number> | undefined;
-    for (const [instance, kind] of failuresOf(service, expired)) {
+    const failed = new Map<Instance, FailureKind>(expired.map(({ instance }) => [instance, 'expired']));
+    for (const row of service?.counts.unhealthy ? service.headers() : []) {
       if (slice.isOver()) yield;
-      if (kind === null) continue;
+      if (row.status === 'unhealthy') failed.set(instanceOf(row), 'unhealthy');
+    }
+    for (const [instance, kind] of failed) {
+      if (slice.isOver()) yield;
       const { name, source, metadata } = instance.registration;
+      if (metadata.region === undefined || isPreview(metadata.environment)) continue;
       // Only the history knows when the instance of a source failed.
-      const needsHistory = source !== undefined && metadata.region !== undefined;
-      if (needsHistory) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
-      this.#add(instance, kind, (needsHistory && recorded?.get(instance.leaseId)) || unhealthySince(instance));
+      if (source !== undefined) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
+      const failures = this.#failuresIn(metadata.region);
+      failures[kind]++;
+      failures.services.add(name);
+      failures.timesMs.push((source !== undefined && recorded?.get(instance.leaseId)) || unhealthySince(instance));
     }
   }
 
-  #add(instance: Instance, kind: FailureKind, failedMs: number): void {
-    const { name, metadata } = instance.registration;
-    if (metadata.region === undefined || isPreview(metadata.environment)) return;
-    const failures = this.#failures.get(metadata.region) ?? {
-      unhealthy: 0,
-      expired: 0,
-      services: new Set(),
-      timesMs: [],
-    };
-    failures[kind]++;
-    failures.services.add(name);
-    failures.timesMs.push(failedMs);
-    this.#failures.set(metadata.region, failures);
+  #failuresIn(region: string): Failures {
+    const failures = this.#failures.get(region) ?? { unhealthy: 0, expired: 0, services: new Set(), timesMs: [] };
+    this.#failures.set(region, failures);
+    return failures;
   }
 
   /** Returns the failed regions. The region with the most failed instances comes first. */
@@ -108,14 +105,4 @@ export class FailedRegions {
     }
     return failed.items;
   }
-}
-
-/** Also yields the instances that have not failed, with `null`, so that the caller can pause in a large service. */
-function* failuresOf(
-  service: ListedService | undefined,
-  expired: readonly RegistryEvent[],
-): Iterable<readonly [Instance, FailureKind] | readonly [InstanceHeader, null]> {
-  for (const { instance } of expired) yield [instance, 'expired'];
-  if (!service?.counts.unhealthy) return;
-  for (const row of service.headers()) yield row.status === 'unhealthy' ? [instanceOf(row), 'unhealthy'] : [row, null];
 }

@@ -46,16 +46,16 @@ const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers', 'suffers
 interface Noted {
   readonly service: string;
   readonly verdict: EnvironmentVerdict;
+  /** A mere move gets a note only if the other notes leave room. */
+  readonly isMove?: boolean;
 }
 
-const keyOf = ({ service, verdict }: Noted): string => `${service} ${verdict.environment}`;
+const keyOf = ({ service, verdict, isMove }: Noted): string => `${isMove ? 1 : 0} ${service} ${verdict.environment}`;
 const isBefore = (one: Noted, other: Noted): boolean => keyOf(one) < keyOf(other);
 
 export class Mentions {
   readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
   readonly #notes = new TopN<Noted>(maxNotes, isBefore);
-  /** A mere move gets a note only if the other notes leave room. */
-  readonly #moves = new TopN<Noted>(maxNotes, isBefore);
   readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
   readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
   readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
@@ -103,7 +103,7 @@ export class Mentions {
       else if (service === membersService) continue;
       else if (hasFailingCalls || isNotable(verdict, rosterIn(rosters, verdict)))
         this.#notes.take({ service, verdict });
-      else if (hasMoved) this.#moves.take({ service, verdict });
+      else if (hasMoved) this.#notes.take({ service, verdict, isMove: true });
     }
   }
 
@@ -133,12 +133,14 @@ export class Mentions {
     const ofQuota = previews.note ? [previews.note] : [];
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
-    const notes = [...ofQuota, ...(yield* describingEach(this.#notes.items, this.#facts)), ...this.#clashes.items];
-    const moves = this.#moves.items.slice(0, Math.max(0, maxNotes - notes.length));
-    const service_notes = [...notes, ...(yield* describingEach(moves, this.#facts))]
+    const service_notes = [
+      ...ofQuota,
+      ...this.#clashes.items,
+      ...(yield* describingEach(this.#notes.items, this.#facts)),
+    ]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
-    const service_notes_total = ofQuota.length + this.#notes.total + this.#clashes.total + this.#moves.total;
+    const service_notes_total = ofQuota.length + this.#notes.total + this.#clashes.total;
     const minimum_notes = this.#minimums.items.map(({ note }) => note);
     return {
       ...(this.#minimums.total > 0 && { minimum_notes, minimum_notes_total: this.#minimums.total }),

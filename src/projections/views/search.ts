@@ -1,4 +1,5 @@
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { TopN } from '../../shared/base/top-n.ts';
 import type { SearchHit } from '../../shared/model/overview.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
@@ -50,13 +51,17 @@ class TextSearch {
   readonly #beginsVersion: boolean;
   readonly #limit: number;
   readonly #step: number;
-  readonly #hits: { readonly rank: number; readonly hit: SearchHit }[] = [];
+  readonly #hits: TopN<{ readonly rank: number; readonly hit: SearchHit }>;
 
   constructor(text: string, limit: number) {
     this.#text = text;
     this.#lowerCase = text.toLowerCase();
     this.#beginsVersion = /^\d+\./.test(text);
     this.#limit = limit;
+    this.#hits = new TopN(
+      limit,
+      (one, other) => one.rank < other.rank || (one.rank === other.rank && one.hit.match < other.hit.match),
+    );
     this.#step = text.length > longText ? longStep : 1;
   }
 
@@ -65,11 +70,11 @@ class TextSearch {
    * values that begin with the text come first.
    */
   get hits(): readonly SearchHit[] {
-    return this.#hits.map(({ hit }) => hit);
+    return this.#hits.items.map(({ hit }) => hit);
   }
 
   get isFull(): boolean {
-    return this.#hits.length >= this.#limit;
+    return this.#hits.total >= this.#limit;
   }
 
   /** Finds services, tags, owners, regions, nodes, and instances with exactly this id. */
@@ -157,15 +162,7 @@ class TextSearch {
   }
 
   #add(hit: SearchHit): void {
-    const rank = this.#rankOf(hit);
-    let position = this.#hits.length;
-    for (; position > 0; position--) {
-      const other = this.#hits[position - 1];
-      if (other && (other.rank < rank || (other.rank === rank && other.hit.match <= hit.match))) break;
-    }
-    if (position >= this.#limit) return;
-    this.#hits.splice(position, 0, { rank, hit });
-    this.#hits.length = Math.min(this.#hits.length, this.#limit);
+    this.#hits.take({ rank: this.#rankOf(hit), hit });
   }
 
   #rankOf({ kind, match }: SearchHit): number {

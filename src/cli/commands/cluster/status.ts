@@ -3,7 +3,7 @@ import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { writeLocally } from '../../../shared/base/text/phrases.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
-import { nextStep, nothingToDo, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
+import { requiredStep, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
 import { roleOf } from '../../../shared/model/member-role.ts';
 import type { ServiceNote } from '../../../shared/model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
@@ -156,8 +156,8 @@ function renderLost({ leader, members }: ClusterStatus): string {
 /** Returns the next step for the operator, without repeating the advice that is printed above it. */
 function renderNextStep(status: ClusterStatus): string {
   if (status.leader === null) return '';
-  const step = problemTextOf(status) === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
-  return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
+  const step = problemTextOf(status) === null ? requiredStep(status) : stepsForUnreachable(status).join(' ');
+  return step ? `\nNext step: ${printable(step)}\n` : '';
 }
 
 function renderAge(ageMs: number, colour: boolean): string {

@@ -4,9 +4,8 @@ import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
-import type { Unserved } from '../../../shared/model/overview.ts';
+import { unservedText } from '../../../shared/model/advice/unserved.ts';
 import { reachedAmong } from '../../../shared/model/selector/reach.ts';
-import { interfaceNames, type TrafficInterface } from '../../../shared/model/traffic.ts';
 import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
 import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
@@ -32,7 +31,7 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
   const texts = [
     overdue.length > 0 &&
       `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
-    unserved && unservedSentenceOf(unserved),
+    unserved && `It has ${unservedText(unserved)}.`,
     region !== undefined && (yield* describingRegions(scene, region)),
     ...(yield* describingListed(scene)),
     ...(yield* describingSharedIds(scene)),
@@ -43,11 +42,6 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
   );
   const text = `It is needed by ${listOf(dependents)}.`;
   return dependents.length > 0 ? [...facts, { kind: 'traffic', seen: 'needed', subject: service, text }] : facts;
-}
-
-function unservedSentenceOf({ interfaces, states }: Unserved): string {
-  const names = interfaces.map((each) => interfaceNames[each as TrafficInterface] ?? each);
-  return `No instance in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)} is returned by ${listOf(names)}.`;
 }
 
 function* describingRegions(

@@ -10,6 +10,8 @@ import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
 
 const maxNoteCharacters = 600;
+const noteFields = ['vanished_services', 'service_notes', 'silences', 'minimum_notes'] as const;
+const cutText = ({ text }: { readonly text: string }) => cut(text, maxNoteCharacters);
 
 /** Long outputs of checks must not push out a release or a dependency. The tool `why` has all facts. */
 const maxFactsOfKind = 2;
@@ -26,6 +28,7 @@ export async function readProblems(reader: McpReader, consistency: Consistency):
   const owners = isStale ? undefined : await unlessUnavailable(ownersOf(reader, names));
   const omitted = value.problems_total - problems.length;
   const regions = value.failed_regions.map((each) => ({ ...each, region: cutName(each.region) }));
+  const notes = noteFields.filter((field) => value[field]).map((field) => [field, value[field]?.map(cutText)]);
   const hints = [
     isStale && 'The registry is not healthy, so the problems can be out of date.',
     problems.length > 0 && 'Call why for the cause of a problem.',
@@ -36,16 +39,11 @@ export async function readProblems(reader: McpReader, consistency: Consistency):
     ...(omitted > 0 && { problems_omitted: omitted }),
     ...(regions.length > 0 && { failed_regions: regions }),
     ...(value.node_problems && { node_problems: value.node_problems }),
-    ...(value.drained_nodes && { drained_nodes: value.drained_nodes }),
-    ...(value.vanished_services && {
-      vanished_services: value.vanished_services.map(({ text }) => cut(text, maxNoteCharacters)),
-    }),
-    ...(value.service_notes && { service_notes: value.service_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
+    ...(value.drained_nodes && { drained_nodes: value.drained_nodes.map(({ node, text }) => ({ node, text })) }),
+    ...Object.fromEntries(notes),
     ...(value.not_checked && {
       not_checked: `${describeNotChecked(value.not_checked)}: ${nameNotChecked(value.not_checked)}.`,
     }),
-    ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
-    ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
   };
 }
@@ -63,7 +61,7 @@ function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
     ...(facts.length > 0 && {
       facts: facts
         .filter((fact, at) => facts.slice(0, at).filter(({ kind }) => kind === fact.kind).length < maxFactsOfKind)
-        .map(({ text }) => cut(text, maxNoteCharacters))
+        .map(cutText)
         .join(' '),
     }),
     since: since ?? undefined,

@@ -6,19 +6,26 @@ import { adviceOf, type Finding, has, problemsOf, reminderOf } from './findings.
 
 type Known = Pick<ClusterStatus, 'node' | 'advice' | 'findings' | 'leader' | 'members' | 'failures_tolerated'>;
 
-export const nothingToDo = 'Nothing to do.';
-
 /** Members report to each other once a second, after they have connected. */
 const firstReportsSeconds = 3;
 
 /** Returns what the operator should do next, given the status from one member. */
 export function nextStep(status: Known): string {
-  const reminder = reminderOf(status);
-  const step = stepForProblems(status);
-  return reminder === null ? step : `${step.replace(nothingToDo, '')} ${reminder}`.trim();
+  return requiredStep(status) ?? `Nothing to do. ${outlookOf(status)}`;
 }
 
-function stepForProblems(status: Known): string {
+/** Works like `nextStep`, but returns `null` if there is nothing to do. */
+export function requiredStep(status: Known): string | null {
+  const [step, reminder] = [stepForProblems(status), reminderOf(status)];
+  return reminder === null ? step : `${step ?? outlookOf(status)} ${reminder}`;
+}
+
+function outlookOf({ failures_tolerated, members }: Known): string {
+  if (failures_tolerated > 0) return 'If a member fails, the others continue.';
+  return `To tolerate a failure, add members to this cluster until it has three voters: run ${inviteCommand(members.length)}.`;
+}
+
+function stepForProblems(status: Known): string | null {
   const { leader, members, failures_tolerated: tolerated } = status;
   const problems = problemsOf(status);
   const advice = adviceOf(problems);
@@ -42,9 +49,7 @@ function stepForProblems(status: Known): string {
   if (new Set(members.map(({ version }) => version)).size > 1) {
     return 'The members run different versions. Upgrade the remaining members.';
   }
-  if (tolerated > 0) return `${nothingToDo} If a member fails, the others continue.`;
-  const state = voters === 2 ? 'The cluster stops if either voter fails.' : nothingToDo;
-  return `${state} To tolerate a failure, add members to this cluster until it has three voters: run ${inviteCommand(members.length)}.`;
+  return tolerated === 0 && voters === 2 ? `The cluster stops if either voter fails. ${outlookOf(status)}` : null;
 }
 
 /** Returns what the operator should do about unreachable members while the cluster still has a leader. */

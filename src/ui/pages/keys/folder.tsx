@@ -97,6 +97,8 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
 }
 
 function summary(folder: string, folders: number, keys: number): string {
-  const parts = [folders > 0 && counted(folders, 'folder'), keys > 0 && counted(keys, 'key')].filter(Boolean);
+  const parts = [folders > 0 && counted(folders, 'folder'), keys > 0 && counted(keys, 'key')].filter(
+    (part) => part !== false,
+  );
   return `${formatList(parts) || 'No keys'}${folder && ` in ${folder}`}`;
 }

@@ -70,9 +70,18 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
     return { title: 'Find out why', advice, commands: [command('history', [service])] };
   }
+  return adviseDrain(problem, failing);
+}
+
+function adviseDrain({ service, affected, affected_total: total }: Problem, failing: readonly string[]): Action {
   const advice =
     'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
-  return { title: 'How to drain', advice, commands: failing.map((id) => command('drain', [service, id])) };
+  const rest = total > affected.length ? ' The page of the service lists the other instances.' : '';
+  return {
+    title: 'How to drain',
+    advice: advice + rest,
+    commands: failing.map((id) => command('drain', [service, id])),
+  };
 }
 
 /**
@@ -100,7 +109,7 @@ function canReplace(other: InstanceRecord, { metadata, interfaces }: InstanceRec
 
 /** Shows the advice for a problem, with commands to copy. */
 export function ActionCommands({ problem }: { readonly problem: Problem }) {
-  const { service, kind, affected, affected_total: total } = problem;
+  const { service, kind } = problem;
   const { value: registered } = useView('getInstances', kind === 'flapping' ? [service, {}] : null);
   if (kind === 'flapping' && !registered) {
     return (
@@ -109,14 +118,11 @@ export function ActionCommands({ problem }: { readonly problem: Problem }) {
       </div>
     );
   }
-  const { title, advice, commands } = actionFor(problem, drainable(problem, registered ?? []));
+  const { advice, commands } = actionFor(problem, drainable(problem, registered ?? []));
   const program = cliProgram(respondingUrl.value, commands);
   return (
     <div class="problem-action">
-      <p class="soft">
-        {advice}
-        {title === 'How to drain' && total > affected.length && ' The page of the service lists the other instances.'}
-      </p>
+      <p class="soft">{advice}</p>
       <pre>{program}</pre>
       <CopyButton text={program} what={`the commands for ${service}`} />
     </div>

@@ -1,10 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { punctuateList } from '../../../shared/base/text/formats.ts';
 import type { TextPart } from '../../../shared/base/text/phrases.ts';
+import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { linkTo } from '../../route.ts';
-import { type RowFact, type RowNames, rowFactsOf } from './row-facts.ts';
+import { type RowNames, rowFactsOf } from './row-facts.ts';
 
 /** Lists the current facts about a service that needs attention. */
 export function ProblemFacts({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
@@ -30,7 +31,7 @@ export function ProblemFacts({ problem, rows }: { readonly problem: Problem; rea
   );
 }
 
-function referTo({ kind, subject }: RowFact): ComponentChildren {
+function referTo({ kind, subject }: ServiceFact): ComponentChildren {
   if (kind === 'silence') return 'the silence above';
   return kind === 'node' ? (
     <a href={linkTo('nodes', subject)}>node {subject}</a>

@@ -12,13 +12,14 @@ export interface RowNames {
   readonly nodes: ReadonlySet<string>;
 }
 
-export type RowFact = ServiceFact;
-
 /** Returns the facts that the row states, and one fact for each other row to which it refers instead. */
-export function rowFactsOf(problem: Problem, { services, nodes }: RowNames): Record<'own' | 'elsewhere', RowFact[]> {
+export function rowFactsOf(
+  problem: Problem,
+  { services, nodes }: RowNames,
+): Record<'own' | 'elsewhere', ServiceFact[]> {
   const { facts = factsFromVerdict(problem), verdict } = problem;
-  const own: RowFact[] = [];
-  const elsewhere = new Map<string, RowFact>();
+  const own: ServiceFact[] = [];
+  const elsewhere = new Map<string, ServiceFact>();
   const isSilent = facts.some(({ kind }) => kind === 'silence');
   for (const fact of distinctFacts(facts)) {
     const { kind, subject, seen } = fact;
@@ -35,7 +36,7 @@ export function rowFactsOf(problem: Problem, { services, nodes }: RowNames): Rec
 }
 
 /** A member of an earlier release sends no facts. */
-function factsFromVerdict({ service, verdict, unserved }: Problem): readonly RowFact[] {
+function factsFromVerdict({ service, verdict, unserved }: Problem): readonly ServiceFact[] {
   const failure = verdict?.failure;
   const texts = [...(verdict ? remarksOf(verdict) : []), ...(unserved ? [`It has ${unservedText(unserved)}.`] : [])];
   return [
