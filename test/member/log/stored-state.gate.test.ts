@@ -68,7 +68,7 @@ test('serves stale reads after 5 s without a leader, and reports how old its dat
   expect(staleness_ms).toBeGreaterThan(9 * 60_000 + 10_000);
   expect(staleness_ms).toBeLessThan(9 * 60_000 + 15_000);
   expect(nextStep(await cluster.member('a').cluster.status())).toMatch(
-    /Start the missing members.* a answers DNS, xDS and stale reads from its data of 2023-\S+, which is 9 minutes old/,
+    /Start the missing members.* a answers DNS, xDS and stale reads from its data of 2023-\S+, which is 9 min old/,
   );
   expect(cluster.logged.filter((line) => line.includes('serving-from-disk'))).toHaveLength(1);
 });
@@ -107,7 +107,7 @@ test('does not take the data of an idle cluster for old', async () => {
 test('refuses data that is 25 hours old', async () => {
   const { read, restartAlone } = await runningCluster();
   const member = await restartAlone(25 * hourMs);
-  await expect(read()).rejects.toMatchObject(refusal('25 hours old. To serve data of that age'));
+  await expect(read()).rejects.toMatchObject(refusal('25 h old. To serve data of that age'));
   expect((await member.cluster.status()).findings?.at(-1)?.code).toBe('disk-data-too-old');
 });
 

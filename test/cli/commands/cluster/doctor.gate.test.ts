@@ -299,7 +299,7 @@ test('status and doctor report that a member without a leader answers from its d
   responses[0] = { leader: null, findings: [finding('no-majority', ['node-2', 'node-3'], false), fromDisk] };
   const { out } = await run(['status', '--url', urls[0] ?? '']);
   expect(out.split('\n')[1]).toBe(fromDisk.message);
-  expect(out).toContain('which is 9 minutes old');
+  expect(out).toContain('which is 9 min old');
   responses[1] = responses[2] = { leader: null };
   expect(await complaints()).toContain(`node-1: warning: ${fromDisk.message}`);
 });

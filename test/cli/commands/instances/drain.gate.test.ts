@@ -85,7 +85,7 @@ it('keeps the weight of a canary that was drained', async () => {
 });
 
 it.each([
-  [['billing', 'billing-3'], 3, 'hint: the instances of billing are billing-1, billing-2\n'],
+  [['billing', 'billing-3'], 3, 'hint: the instances of billing are billing-1 and billing-2\n'],
   [
     ['bling', 'billing-1'],
     3,

@@ -116,7 +116,7 @@ describe('with failing calls', () => {
     world.wait(700);
     if (state !== 'is up') world.crash('shop/shop-2');
     called.call({ shop: { 'api-1': failing, 'api-2': failing } });
-    expect(status().match(/from shop to/g), status()).toHaveLength(1);
+    expect(status().match(/from shop\S* to/g), status()).toHaveLength(1);
     expect(status()).not.toContain('2 instances are serving');
   });
 });

@@ -147,7 +147,7 @@ test.each<[string, string, number, string, (string | Buffer)?]>([
   ['PUT', 'kv/refused?dc=other', 500, 'No path to datacenter'],
   ['PUT', 'kv/refused%', 400, 'percent-encoded'],
   ['PUT', 'kv/refused', 413, '524288', tooLong],
-  ['POST', 'kv/refused', 405, 'Use GET or PUT or DELETE'],
+  ['POST', 'kv/refused', 405, 'Use GET, PUT or DELETE'],
   ['PUT', 'txn', 400, 'must be a list'],
   ['PUT', 'txn', 400, 'not valid JSON', '[{'],
   ['PUT', 'txn', 400, 'KV must be an object', '[{}]'],
