@@ -7,6 +7,7 @@ import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
 import { CallsClaimed } from './promises/calls-claimed.ts';
 import { CauseTrue } from './promises/cause-true.ts';
+import { ChangesShown } from './promises/changes-shown.ts';
 import { FactsTrue } from './promises/facts-true.ts';
 import { TroubleReported } from './promises/trouble-reported.ts';
 import { judgeUnchecked } from './promises/unchecked-admitted.ts';
@@ -25,6 +26,7 @@ interface Watched {
   readonly calls: WitnessesHeard;
   readonly claims: CallsClaimed;
   readonly facts: FactsTrue;
+  readonly changes: ChangesShown;
   readonly why: WhyComplete;
   /** The story repeats the reports only when this header of them changes. */
   header: string;
@@ -46,6 +48,7 @@ export class OnCall {
       calls: new WitnessesHeard(fleet, service),
       claims: new CallsClaimed(fleet, service),
       facts: new FactsTrue(fleet, service),
+      changes: new ChangesShown(fleet, service),
       why: new WhyComplete(fleet, service),
       header: '',
     }));
@@ -80,7 +83,7 @@ export class OnCall {
 
   async #lookAt(watched: Watched, member: Member, look: number): Promise<void> {
     const { story, truth } = this.#fleet;
-    const { service, meter, trouble, cause, calls, claims, facts, why } = watched;
+    const { service, meter, trouble, cause, calls, claims, facts, changes, why } = watched;
     const reports = await readReports(member, service);
     const capacity = meter.measure();
     const breaches = story.breaches.length;
@@ -94,6 +97,7 @@ export class OnCall {
       if (cause) calls.judgeCause(reports);
       if (cause) claims.judgeClaims(reports);
       if (cause) facts.judge(reports);
+      if (cause) changes.judge(reports);
     }
     const real = truthText(capacity.places);
     const hasSomeFailures = reports.why.current_facts?.some(({ seen }) => seen === 'some_calls') ?? false;

@@ -38,6 +38,7 @@ test.each([
   'hearing.ts',
   'attempts.ts',
   'seen-calls.ts',
+  'recorded-changes.ts',
   'promises/calls-succeed.ts',
   'promises/errors-bounded.ts',
   'promises/witnesses-heard.ts',
