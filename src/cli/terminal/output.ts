@@ -113,27 +113,6 @@ export async function renderData(value: unknown, format: OutputFormat): Promise<
   return escapeControls(stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' }));
 }
 
-/** Formats a duration like `2h03m`, `4m10s` or `7s`. */
-export function renderDuration(seconds: number): string {
-  const whole = Math.floor(seconds);
-  const [hours, minutes, rest] = [Math.floor(whole / 3600), Math.floor((whole % 3600) / 60), whole % 60];
-  if (hours > 0) return `${hours}h${String(minutes).padStart(2, '0')}m`;
-  return minutes > 0 ? `${minutes}m${String(rest).padStart(2, '0')}s` : `${rest}s`;
-}
-
-/** Formats a time in the local time zone as `2026-01-01 04:00:00`, which flags such as `--since` accept. */
-export function localTime(time: string | number): string {
-  const date = new Date(time);
-  const shifted = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
-  return shifted.toISOString().slice(0, 19).replace('T', ' ');
-}
-
 function pad(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - [...text].length));
-}
-
-/** Converts the UTC times in the registry's sentences, so that the output has one time zone. Quotations stay as they are. */
-export function withLocalTimes(text: string): string {
-  const quotationOrTime = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
-  return text.replaceAll(quotationOrTime, (found, time: string | undefined) => (time ? localTime(time) : found));
 }

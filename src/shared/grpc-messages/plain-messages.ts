@@ -136,8 +136,9 @@ const optionalLists = [
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent, type }: protobuf.Field): boolean {
-  if (parent?.name === 'Verdict' || parent?.name === 'ServiceFact') return true;
-  if (type === 'ServiceFact' || type === 'TextPart' || optionalLists.includes(name)) return true;
+  if (['Verdict', 'ServiceFact', 'RecordedChange'].includes(parent?.name ?? '')) return true;
+  if (['ServiceFact', 'TextPart', 'RecordedChange', 'Statement'].includes(type) || optionalLists.includes(name))
+    return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

@@ -2,14 +2,13 @@ import type { ComponentChildren } from 'preact';
 import type { Phrase, TextPart } from '../../shared/base/text/phrases.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
 import { linkTo } from '../route.ts';
-import { clockTime, withLocalTimes } from './time.tsx';
+import { clockTime } from './time.tsx';
 
 /**
  * Shows sentences of the registry with local times, and their commands as code.
  * @param linkOf returns the address to which a part leads, if it has one
  */
-export function reportText(words: Phrase | string, linkOf?: (part: TextPart) => string | false): ComponentChildren {
-  const { text, parts }: Phrase = typeof words === 'string' ? { text: withLocalTimes(words) } : words;
+export function reportText({ text, parts }: Phrase, linkOf?: (part: TextPart) => string | false): ComponentChildren {
   return parts?.map((part, at) => showPart(part, linkOf?.(part), parts[at - 1])) ?? text;
 }
 

@@ -62,10 +62,3 @@ export function isLongAgo(time: string): boolean {
 export function clockTime(time: string): string {
   return formatLocalTime(time, hour.value * hourMs);
 }
-
-const utcTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
-
-/** Rewrites the UTC times in a sentence of the registry, which would seem to contradict the local times beside them. */
-export function withLocalTimes(text: string): string {
-  return text.replace(utcTime, (time) => (Number.isNaN(Date.parse(time)) ? time : clockTime(time)));
-}

@@ -11,7 +11,6 @@ import {
   namedEnvironmentOf,
   stateText,
   type Verdict,
-  verdictFor,
   verdictsOf,
 } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
@@ -28,12 +27,11 @@ import { scopesOf } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
 import { findingCallFacts } from './calls.ts';
-import { beginningsOf, findingForeignChanges, findingMoveAway, findingOwnChanges } from './changes.ts';
+import { findingMoves } from './changes.ts';
 import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts } from './instances.ts';
 import { findingNotChecked } from './not-checked.ts';
-import { maxReasons } from './reasons.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
@@ -71,20 +69,9 @@ export class Facts {
     return all;
   }
 
-  /** Returns what has changed in other services shortly before the troubles of a service, which has this verdict. */
-  *listingChanges(services: readonly string[], own: Verdict, beginnings: readonly number[]): Sliced<FoundFact[]> {
-    const facts: FoundFact[] = [];
-    for (const service of beginnings.length > 0 ? services : []) {
-      const verdict = verdictFor(own, yield* this.#verdicts.judgingOnce(service));
-      const scene = yield* this.#preparing(service, verdict);
-      facts.push(...(yield* findingForeignChanges(scene, beginnings)));
-    }
-    return facts;
-  }
-
   /** Returns whether instances have left the environment of a verdict for another one, and nothing has replaced them. */
   *findingMoveAway(service: string, verdict: EnvironmentVerdict): Sliced<boolean> {
-    return yield* findingMoveAway(yield* this.#preparing(service, verdict));
+    return (yield* findingMoves(yield* this.#preparing(service, verdict))).length > 0;
   }
 
   *#listingIn(scene: Scene): Sliced<FoundFact[]> {
@@ -93,15 +80,12 @@ export class Facts {
     const findings = yield* this.#verdicts.findingCalls();
     const calls = yield* findingCallFacts(scene, findings, instances);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...calls];
-    const ends = calls.flatMap(({ callers = [], service: called }) => [...callers, called ?? service]);
-    const others = [...new Set(ends)].filter((name) => name !== service).slice(0, 2 * maxReasons);
     const minimum = yield* describingMinimum(service, listed, verdict, roster);
     const facts: FoundFact[] = [
       ...own,
       ...(yield* findingNotChecked(scene)),
       ...(yield* findingRelease(scene, own, findings.get(service))),
-      ...(yield* findingOwnChanges(scene, own)),
-      ...(yield* this.listingChanges(others, verdict, beginningsOf(own))),
+      ...(yield* findingMoves(scene)),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
       ...(yield* findingTrafficFacts(scene)),
       ...(yield* findingDependencyFacts(scene, this.#verdicts, own)),

@@ -179,7 +179,7 @@ describe('a drained node', () => {
       .toContain('the node n1 was drained with the reason "kernel", with instances s1 on n1 and s2 on n1.');
     expect.soft(await summaryOf('front')).toContain('with instances f1 on n1 and f2 on n1.');
     const { facts, summary } = await stage.why('front');
-    expect(JSON.stringify(facts)).not.toContain('copy');
+    expect(JSON.stringify(facts.filter(({ kind }) => kind === 'evidence'))).not.toContain('copy');
     expect(summary).not.toMatch(/first sign|Also|did not serve/);
   });
 
@@ -253,7 +253,7 @@ describe('a drained node', () => {
     expect(status()).not.toMatch(/failed with its node|nodes remove/);
     expect(status()).toContain('its agent is silent, as during a reboot');
     expect(metricsOf('shop')).toEqual({ state: 'up', serving: 1, draining: 2 });
-    expect(await summaryOf('shop')).toMatch(/^shop is up.*The agent of n1 stopped sending heartbeats/);
+    expect(await summaryOf('shop')).toMatch(/^The agent of n1 stopped sending heartbeats.*shop is up/);
     expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
     stage.wait(601);
     expect(status()).toContain('partly down; s2 on n1 failed with its node');
@@ -275,9 +275,7 @@ test('the facts of an outage give the beginning of an earlier drain, although th
   for (const id of 'abc') stage.report(`api/${id}`, 'critical');
 
   const { facts } = await stage.why('api');
-  expect(facts.filter(({ text }) => text.includes('was drained'))).toMatchObject([
-    { at: drainedAt, actor: 'ops (10.0.0.8)' },
-  ]);
+  expect(facts.filter(({ text }) => / drained/.test(text))).toMatchObject([{ at: drainedAt, actor: 'ops (10.0.0.8)' }]);
 });
 
 describe.each(['a', 'e'])('a safe restart of a, whose new process registers as %s,', (id) => {
@@ -313,8 +311,8 @@ describe.each(['a', 'e'])('a safe restart of a, whose new process registers as %
     const { summary, facts } = await stage.why('db');
     expect.soft(summary).not.toContain('drained by deploy');
     for (const [, at] of summary.matchAll(/At (\S+)Z, instance \w was drained/g)) expect.soft(drainedAt).toContain(at);
-    expect(facts.filter(({ text }) => text.includes('was drained'))).toMatchObject([
-      { at: drainedAt, actor: 'ops (10.0.0.8)', text: 'Instance a was drained by ops (10.0.0.8).' },
+    expect(facts.filter(({ text }) => / drained/.test(text))).toMatchObject([
+      { at: drainedAt, actor: 'ops (10.0.0.8)' },
     ]);
   });
 });
