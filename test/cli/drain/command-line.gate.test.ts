@@ -118,7 +118,7 @@ it('runs no command that is missing, or whose id is mistyped', async () => {
   expect((await drain(['pdf/pdf-1', '--', 'no-such-program'])).code).toBe(127);
   expect(await drain(['pdf/pdf1', '--', 'true'])).toMatchObject({
     code: 3,
-    err: expect.stringContaining('hint: the instances of pdf are pdf-1, pdf-2, pdf-3'),
+    err: expect.stringContaining('hint: the instances of pdf are pdf-1, pdf-2 and pdf-3'),
   });
   expect(await draining('pdf')).toEqual([]);
 });
