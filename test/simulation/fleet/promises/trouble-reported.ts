@@ -1,11 +1,12 @@
 /** Promise 4: every loss is stated, and a failure raises an alarm. */
 
 import type { Alert } from '../alerts.ts';
-import { checkPace, isKnown, reconnectMs, tracesAt } from '../bounds.ts';
+import { checkPace, hasBefallen, isKnown, reconnectMs, tracesAt } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
+import { sum } from '../seen-calls.ts';
 import { deaths, lasts, type Period, type Place, silences } from '../truth.ts';
 import { patienceMs } from '../usual-number.ts';
 
@@ -44,7 +45,7 @@ export class TroubleReported {
 
   judge(look: number, capacity: Capacity, reports: Reports): void {
     const { problem, verdict, row } = reports;
-    const { story, truth } = this.#fleet;
+    const { story } = this.#fleet;
     const { serving, changing } = capacity;
     const isWhole = capacity.isWhole && !this.#seemsLostInReboot(capacity);
     const trouble = this.#troubleIn(capacity);
@@ -61,16 +62,24 @@ export class TroubleReported {
       const saysDown = [problem, verdict].some((each) => each?.state === 'down' || each?.state === 'degraded');
       story.expect('4-false-alarm', !saysDown, `${reads}, although its callers have their usual number`);
     }
-    if (changing.length === 0) {
-      // Only some interfaces give traffic to an instance with a warning, so it may count or not.
-      const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length;
-      const count = verdict?.serving ?? 0;
-      // Reports count registrations. A killed worker stays listed within its bound, and an earlier id stays for ever.
-      const { workers, keepsEarlierIds } = this.#service;
-      const most = keepsEarlierIds ? serving.flatMap(({ ids }) => ids).length : serving.length;
-      const isTrue = count >= least * workers && (workers > 1 || count <= most);
-      story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
-    }
+    if (changing.length === 0) this.#judgeServing(serving, reports);
+  }
+
+  /** Reports count ids. A killed worker stays listed within its bound, and an earlier id stays for ever. */
+  #judgeServing(serving: readonly Place[], { verdict, why }: Reports): void {
+    const { story, truth } = this.#fleet;
+    const { label, workers, keepsEarlierIds, unchanged } = this.#service;
+    // Only some interfaces give traffic to an instance with a warning, so it may count or not.
+    const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length * workers;
+    const mayHaveDeadIds = (place: Place) => keepsEarlierIds || hasBefallen(truth, place, ['killed'], truth.nowMs);
+    const most = sum(serving.map((place) => (mayHaveDeadIds(place) ? Math.max(workers, place.ids.length) : workers)));
+    const count = verdict?.serving ?? 0;
+    const message = `${label} reads "${verdict?.state}" with ${count} serving, but ${serving.length * workers} serve`;
+    story.expect('4-wrong-count', count >= least && count <= most, message);
+    // Without a check, the registry cannot tell which of the processes run.
+    if (!keepsEarlierIds || unchanged === 'none' || count <= serving.length) return;
+    const processes = serving.length === 1 ? 'one process' : `${serving.length} processes`;
+    story.expect('4-processes-untold', why.summary.includes(`only ${processes}`), `${message}, and why omits that`);
   }
 
   /** A scale-in shortly before a boot looks like a process that the reboot has lost, and may raise the same alarm. */
