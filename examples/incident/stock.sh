@@ -7,6 +7,6 @@ folder=$(dirname "$0")
 version=${1:?Give a version, such as 1.0.0}
 port=${2:?Give a port, such as 9001}
 
-exec node "$folder/../../bin/chora-manifest.js" register stock --id "stock-v${version%%.*}" --version "$version" \
+exec node "$folder/../../bin/chora-manifest.js" register stock --id stock-1 --version "$version" \
   --interface "REST=http://127.0.0.1:$port" --ready-at "127.0.0.1:$port" --check http=/tea \
   --keep-alive -- node "$folder/stock.js" "$version" "$port"

@@ -95,7 +95,7 @@ async function captureReadme(browser: Browser, directory: string): Promise<void>
   try {
     await playReleaseScene(cluster.urls, clock);
     const url = `${cluster.url(0)}/ui/#/services/invoices`;
-    await capturePicture(browser, directory, { name: 'cause', url, width: 1200, height: 770 });
+    await capturePicture(browser, directory, { name: 'cause', url, width: 1200, height: 640 });
   } finally {
     await cluster.stop();
     await rm(clockFile);
@@ -114,7 +114,7 @@ async function captureIncident(browser: Browser, directory: string): Promise<voi
       (await session.run('npx chora-manifest why store\n')).includes('has been down') || undefined;
     await waitFor(isDown, { timeoutMs: 60_000, everyMs: 500, what: 'the outage of the store' });
     const url = `${session.url}/ui/#/services/store`;
-    await capturePicture(browser, directory, { name: 'why', url, width: 1200, height: 770 });
+    await capturePicture(browser, directory, { name: 'why', url, width: 1200, height: 490 });
   } finally {
     await session.close();
   }

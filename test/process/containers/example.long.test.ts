@@ -34,7 +34,7 @@ test.skipIf(!canRun('docker'))('the Compose example works as the manual shows', 
   const session = /```console\n(.*?)```/s.exec(read('docs/container-labels.md'))?.[1] ?? '';
   const commands = [...session.matchAll(/^\$ docker compose (.*)\n([^$]*)/gm)];
   expect(commands).not.toEqual([]);
-  const timeless = (text: string) => text.replaceAll(/\d{4}-\d\d-\d\d [\d:]{8}/g, 'TIME');
+  const timeless = (text: string) => text.replaceAll(/(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'TIME');
   for (const [, command, shown = ''] of commands) {
     // `why` has an exit code other than 0 for a service that is down.
     const run = () => engine.run('sh', '-c', `"$0" ${command} </dev/null 2>&1 || true`, toolPath('docker-compose'));

@@ -66,7 +66,7 @@ const [shownTable = '', shownCause = ''] = [...read('README.md').matchAll(/```te
   ([, shown = '']) => shown,
 );
 const comparable = (output: string) =>
-  output.replaceAll(/billing-\w+|\d{4}-\d\d-\d\d [\d:]+/g, 'X').replaceAll(/ +/g, ' ');
+  output.replaceAll(/billing-\w+|(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'X').replaceAll(/ +/g, ' ');
 
 /** Two commands print at the same time, in any order, and `wait` says that it waits only if it has started first. */
 const unordered = (output: string) =>
