@@ -62,12 +62,3 @@ export function* findingEndedOutage(
   const words = phrase`No instance of ${service} served from ${timeOf(atMs)} to ${timeOf(untilMs)}, and it serves again.`;
   return [{ kind: 'dependency', seen: 'outage', subject: service, service, atMs, untilMs, ...words }];
 }
-
-/** The list of facts still asks for the moves under these names, and for the changes of other services. */
-export const findingOwnChanges = (scene: Scene, _own: readonly FoundFact[]): Sliced<FoundFact[]> => findingMoves(scene);
-
-export function* findingMoveAway(scene: Scene): Sliced<boolean> {
-  return (yield* findingMoves(scene)).length > 0;
-}
-
-export const findingForeignChanges = findingEndedOutage;
