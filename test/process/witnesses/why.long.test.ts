@@ -14,7 +14,7 @@ const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after:
 /** The cause of each incident by the name of its service, and words that the summary must have. */
 const incidents: Readonly<Record<string, readonly [Cause, string]>> = {
   crashing: ['crash', 'crashed with exit code 7'],
-  released: ['release', 'crashed with exit code 1. Version 2.0.0 was registered'],
+  released: ['release', 'crashed with exit code 1. Version 2.0.0 was deployed'],
   checked: ['check', '503'],
   web: ['dependency', '(web → api → db): instance a crashed with signal SIGKILL'],
   drained: ['drain', 'drained by night-shift (127.0.0.1) with the reason "new disk"'],

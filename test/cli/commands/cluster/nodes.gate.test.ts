@@ -70,7 +70,7 @@ it('names the node of a silent agent in every report, and never its check', asyn
   expect((await command('nodes')).out).toMatch(/web-4 +10.0.0.4 +unhealthy +2/);
   for (const args of [['status'], ['why', 'shop'], ['get', 'shop'], ['history', 'shop']]) {
     const { out } = await command(...args);
-    expect(out, args.join(' ')).toMatch(/(the agent of web-4|web-4 at 10.0.0.4: its agent) stopped\s+sending/);
+    expect(out, args.join(' ')).toMatch(/([Tt]he agent of web-4|web-4 at 10.0.0.4: its agent) stopped\s+sending/);
     expect(out, args.join(' ')).not.toMatch(/serfHealth|manifest-agent/);
   }
 });
