@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
+import { filesBelow, read } from './imports.ts';
+
+const modules = filesBelow('src').filter((file) => /\.tsx?$/.test(file));
+
+const readCode = (file: string): string => read(`src/${file}`).replaceAll(/\/\*.*?\*\/|^ *\/\/[^\n]*/gms, '');
+
+/** The names under which the source has a feature level. */
+const level = String.raw`(\w*[a-z]Level|feature_level|level|levelOf\w*|levelFor\.\w+|header\.format)\b(\([^()]*\))?`;
+const operator = String.raw`\s([<>]=?|[!=]==)\s+`;
+const comparison = new RegExp(
+  String.raw`\b${level}( \?\? \w+)?\)?${operator}(?!undefined)|${operator}[\w.#]*\b${level}`,
+);
+
+/** These files compare the levels of log messages. */
+const ofLogs = ['cli/cluster/join-progress.ts', 'server/config/logger.ts'];
+
+/** Code that depends on one rule needs no place here, because it can ask for a capability. */
+const mayCompare = [
+  'agent/services/further-environments.ts',
+  'member/backup/backup-files.ts',
+  'member/membership/level-keeper.ts',
+  'member/service/writes/writes.ts',
+  'shared/replicated/feature-levels.ts',
+  'state/registry/levels.ts',
+  'state/registry/snapshot.ts',
+];
+
+test('outside legacy, at most eight files compare a feature level, and all others ask for a capability', () => {
+  const comparing = modules.filter((file) => !file.includes('/legacy/') && comparison.test(readCode(file)));
+  expect(comparing).toContain('member/membership/level-keeper.ts');
+  expect(comparing.filter((file) => !mayCompare.includes(file) && !ofLogs.includes(file))).toEqual([]);
+  expect(mayCompare.length).toBeLessThanOrEqual(8);
+});
+
+test.each([
+  ['if (position.featureLevel >= 12) return;', true],
+  ['if (12 <= this.#host.featureLevel) return;', true],
+  ['const isOld = (cluster?.feature_level ?? 0) < 9;', true],
+  ['return featureLevel() === latest;', true],
+  ['return own >\n  levelFor.keys;', true],
+  ['return header.format > 11 ? columns : blocks;', true],
+  ['if (header.format === undefined) fail();', false],
+  ['const read = () => position.featureLevel;', false],
+  ['if (position.has.keys) return;', false],
+])('the check finds a comparison in %j: %s', (code, expected) => {
+  expect(comparison.test(code)).toBe(expected);
+});
+
+test('each capability has a sentence in the table, and code that asks for it', () => {
+  const table = read('src/shared/replicated/feature-levels.ts');
+  const code = modules.map(readCode).join('\n');
+  const names = Object.keys(levelFor);
+  expect(names.filter((name) => !table.includes(`. */\n  ${name}: `))).toEqual([]);
+  const isAsked = (name: string) => new RegExp(String.raw`(\bhas|levelFor|capabilitiesAt\(.*\))\.${name}\b`).test(code);
+  expect(names.filter((name) => !isAsked(name))).toEqual([]);
+});
