@@ -16,7 +16,7 @@ import {
 import { graceMs, lapseMs } from '../../../src/projections/roster/roster.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
-import type { Command, Stamp } from '../../../src/shared/replicated/machine.ts';
+import type { AlignRostersCommand, Command, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { levelOf } from '../../../src/state/registry/levels.ts';
@@ -26,7 +26,7 @@ import {
   type RegistryCapture,
   replicatedPartOf,
 } from '../../../src/state/registry/snapshot.ts';
-import { bytesOf, captureOf, decodeCapture, stateOf } from '../../harness/machine-driver.ts';
+import { bytesOf, captureOf, decodeCapture, registration, stateOf } from '../../harness/machine-driver.ts';
 import {
   checkOut,
   commitOfLevelEleven,
@@ -174,6 +174,24 @@ describe.each([
           expectEqual();
         }
       });
+    },
+  );
+
+  // Before level 14, an alignment begins such a roster again. An empty roster would differ from that of 0.6.0.
+  test.runIf(releasedLevel >= levelFor.rosterAlignment)(
+    'an alignment treats a service without a line as the release does',
+    () => {
+      const [old, own] = [released.emptyState(), emptyState()];
+      const apply = (command: Command) => {
+        const index = own.appliedIndex + 1;
+        const bytes = encodeCommand('', command, { wallMs: 1_700_000_000_000 + index, leaseMs: index });
+        for (const state of [old, own]) state.apply(index, bytes);
+      };
+      apply({ type: 'open-term', term: 1, coldStart: false, featureLevel: releasedLevel });
+      apply({ type: 'register', registration: registration('web', 'a'), validateDependencies: false });
+      apply({ type: 'set-maintenance', name: 'web', id: 'a', draining: true });
+      apply({ ...(own.alignmentOf(0, 1) as AlignRostersCommand), lines: [] });
+      expect(own.rostersAt(own.appliedIndex)).toEqual(old.rostersAt(old.appliedIndex));
     },
   );
 
