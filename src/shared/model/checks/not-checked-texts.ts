@@ -5,7 +5,7 @@ import { type NotChecked, notChecked } from './not-checked.ts';
 
 /** Names the services, as in "db, mail and 3 more". */
 export function nameNotChecked({ services, services_total }: NotChecked): string {
-  return formatList(services, { total: services_total });
+  return services_total > services.length ? formatList(services, { total: services_total }) : services.join(', ');
 }
 
 /** Returns the sentence with which reports on all services say what the missing checks mean. */
