@@ -49,11 +49,16 @@ export class SimulatedAgent {
   readonly #failover: Failover;
   readonly #registrar: Registrar;
 
-  constructor(number: number, memberPorts: readonly number[], { log, onRequest }: Observer) {
+  constructor(
+    number: number,
+    memberPorts: readonly number[],
+    { log, onRequest }: Observer,
+    services = servicesOf(number),
+  ) {
     const urls = memberPorts.map((port) => `http://${addressOfMachine(number)}:${port}`);
     const noToken = () => undefined;
     const node = nodeOf(number);
-    this.#instances = instancesOf(servicesOf(number), node);
+    this.#instances = instancesOf(services, node);
     this.#pool = new MemberPool({ urls, token: noToken, facilities, log });
     this.#failover = new Failover(this.#pool, facilities);
     const link = ownLink(this.#failover, noToken);
