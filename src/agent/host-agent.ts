@@ -56,7 +56,7 @@ const fixedSettings = {
  *   has its own queue, so a flood of requests from a program on the host cannot delay the agent's heartbeats.
  * - `services/` runs the health checks of the host, and sends the whole state of an instance to a member with
  *   `PUT /v1/agent/hosted`. The member writes only what differs from the stored instance. The same request restores an
- *   instance that the cluster has lost.
+ *   instance that the cluster has lost. After a restart of the cluster, one request confirms all unchanged instances.
  * - `containers/` turns the labelled containers of Docker or Podman into services of the host.
  * - `memory/` caches responses, by the request and a hash of the caller's token.
  *

@@ -3,6 +3,7 @@
  * of members, with real connections. It has no files and no listeners, and its checks always pass.
  */
 
+import { createHash } from 'node:crypto';
 import { Agent, type ClientRequestArgs } from 'node:http';
 import type { AgentLog } from '../../../src/agent/agent-log.ts';
 import { Failover } from '../../../src/agent/forward/failover.ts';
@@ -11,7 +12,9 @@ import { ownLink } from '../../../src/agent/forward/own-link.ts';
 import type { MemberLink } from '../../../src/agent/member-link.ts';
 import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
 import { HostProblems } from '../../../src/agent/services/problems.ts';
-import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/registrar.ts';
+import { Registrar } from '../../../src/agent/services/registrar.ts';
+import { nodeSlot } from '../../../src/agent/services/slot.ts';
+import { resendMs } from '../../../src/agent/services/write-times.ts';
 import { systemFacilities as facilities } from '../../../src/client/calls/facilities.ts';
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import type { HostedInstance } from '../../../src/shared/model/nodes/hosted.ts';
@@ -121,16 +124,19 @@ function servicesOf(number: number): string[] {
   );
 }
 
+const httpCheck = { kind: 'http', interval: 10, timeout: 10, status: 'passing' } as const;
+
 /** Returns the node's own instance, followed by an instance of each service. */
 export function instancesOf(services: readonly string[], node: HostNode): Map<string, HostedInstance> {
+  const common = { node, claim: { id: createHash('sha256').update(node.name).digest('hex').slice(0, 32) } };
   const instances = new Map<string, HostedInstance>([
-    [nodeSlot, { node, service: null, checks: [], maintenance: null }],
+    [nodeSlot, { ...common, service: null, refused: [], checks: [], maintenance: null }],
   ]);
   for (const [i, name] of services.entries()) {
     const service = { ID: name, Name: name, Port: 9_000 + i, Tags: ['production'] };
     const output = `HTTP GET http://localhost:${service.Port}/health: 200 OK Output: ok`;
     const check = { id: `service:${name}`, name: `Service '${name}' check`, notes: '', output, of_node: false };
-    instances.set(name, { node, service, checks: [{ ...check, kind: 'http', status: 'passing' }], maintenance: null });
+    instances.set(name, { ...common, service, checks: [{ ...check, ...httpCheck }], maintenance: null });
   }
   return instances;
 }

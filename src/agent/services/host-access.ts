@@ -4,7 +4,7 @@ import type { HostConfig, HostParts } from './host-parts.ts';
 import type { Inventory } from './inventory.ts';
 import type { RefusalError } from './member-calls.ts';
 import { type DefinitionOrigin, rulesOf } from './origins.ts';
-import { nodeSlot } from './registrar.ts';
+import { nodeSlot } from './slot.ts';
 
 interface HostState {
   readonly config: HostConfig;

@@ -11,8 +11,8 @@ import { withoutHiddenServices } from './hidden-services.ts';
 import { Host, type HostConfig, type HostParts } from './host.ts';
 import { MemberCalls, NodeWideRefusal, RefusalError } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
-import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, errorResponse, json } from './requests.ts';
+import { nodeSlot } from './slot.ts';
 import { DiskStore, type Store } from './store.ts';
 
 export interface HostServicesOptions extends Pick<HostParts, 'facilities' | 'log' | 'token' | 'findAddress'> {

@@ -28,6 +28,8 @@ export class TestHost {
   config: HostConfig;
   /** Without a member, no request gets a response. */
   member: Secured | null;
+  /** Carries the requests in place of `member`. */
+  relay: ((request: MemberRequest) => ReturnType<typeof ask>) | undefined;
   /** These requests wait until they are aborted. */
   hangs: (request: MemberRequest) => boolean = () => false;
   /** The members respond as those of a release without host agents. */
@@ -94,11 +96,11 @@ export class TestHost {
       const { method, path, token = this.config.tokens.agent ?? adminToken, body, signal } = request;
       this.sent.push(request);
       if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
-      if (!this.member || signal?.aborted) throw new NoMemberError('The members are down.');
+      if (!(this.member || this.relay) || signal?.aborted) throw new NoMemberError('The members are down.');
       if (this.isUnsupported) return { status: 501, headers: {}, body: 'Manifest does not support this endpoint.' };
       if (this.featureLevel && path === '/v1/cluster')
         return { status: 200, headers: {}, body: JSON.stringify({ feature_level: this.featureLevel }) };
-      const asking = ask(this.member.url + path, token || null, method, body, {}, this.#pool);
+      const asking = this.relay?.(request) ?? ask(this.member?.url + path, token || null, method, body, {}, this.#pool);
       this.#pending.add(asking);
       const response = await asking.finally(() => this.#pending.delete(asking));
       const text = typeof response.body === 'string' ? response.body : JSON.stringify(response.body);
