@@ -5,6 +5,7 @@ import { servicesOfAgent, startAgents } from '../fleet-writers.ts';
 import { cpuSecondsOf, largestMibOf } from '../process-usage.ts';
 import { digits } from '../report/table.ts';
 import type { Row, Scenario, Stage } from '../scenario.ts';
+import { samplesOf, sumOf } from '../systems/exposition.ts';
 import type { ManifestSystem } from '../systems/manifest-system.ts';
 import { restart } from './restart.ts';
 
@@ -22,13 +23,15 @@ export const agentRestartScenario = (count = 20_000): Scenario => ({
       await stage.end(system);
     }
     return {
-      method: `${digits(count / servicesOfAgent)} simulated host agents each register ${servicesOfAgent} instances with an HTTP check, as in the scenario \`managed-fleets\`. When the cluster is calm, all three members get SIGKILL and start together. When all members respond, each agent sends each of its instances again, as a real agent does after an outage. ${calmMethod} The CPU time is that of all three members, and the memory is the resident size of the largest member. The case runs once.`,
+      method: `${digits(count / servicesOfAgent)} simulated host agents each register ${servicesOfAgent} instances with an HTTP check, as in the scenario \`managed-fleets\`. When the cluster is calm, all three members get SIGKILL and start together. When all members respond, each agent sends what a real agent sends after a restart: its heartbeats, its node, a read of its services, and one confirmation of all its instances. Release 0.7 and earlier refuse the confirmation, and get each instance again. ${calmMethod} The CPU time is that of all three members, and the memory is the resident size of the largest member. The expiries are those of living instances. The case runs once.`,
       columns: [
         { key: 'allAnswerMs', title: 'all members', unit: 'ms' },
+        { key: 'allUpMs', title: 'all instances up', unit: 'ms' },
         { key: 'cpuSeconds', title: 'CPU', unit: 's' },
         { key: 'cpuUntilUp', title: 'CPU until all instances are up', unit: 's' },
         { key: 'cpuUntilCalm', title: 'CPU until calm', unit: 's' },
         { key: 'memory', title: 'memory', unit: 'MiB' },
+        { key: 'expiries', title: 'expiries' },
       ],
       rows,
     };
@@ -42,17 +45,26 @@ async function measure(stage: Stage, system: ManifestSystem, count: number): Pro
     return Number(headers.get('x-total-count')) === count || undefined;
   };
   try {
-    const sendAgain = await startAgents(system.cluster, count, AbortSignal.any([stage.signal, ending.signal]));
+    const recover = await startAgents(system.cluster, count, AbortSignal.any([stage.signal, ending.signal]));
     await untilCalm(system, Number.NEGATIVE_INFINITY, stage.signal);
     // The instances of different services differ in their addresses and in the number of their interfaces.
     const restarted = await restart(system, { less: count, more: count });
     const respondedMs = performance.now();
-    await sendAgain();
+    await recover();
     await waitFor(allAreUp, { timeoutMs: 120_000, what: 'all instances to be up' });
+    const allUpMs = restarted.allAnswerMs + performance.now() - respondedMs;
     const cpuUntilUp = cpuSecondsOf(system.pids());
     await untilCalm(system, respondedMs, stage.signal);
-    return { ...restarted, cpuUntilUp, cpuUntilCalm: cpuSecondsOf(system.pids()), memory: largestMibOf(system.pids()) };
+    const [cpuUntilCalm, memory] = [cpuSecondsOf(system.pids()), largestMibOf(system.pids())];
+    return { ...restarted, allUpMs, cpuUntilUp, cpuUntilCalm, memory, expiries: await countExpiries(system) };
   } finally {
     ending.abort();
   }
+}
+
+/** A member counts only the expiries that it applies after it has caught up, so the largest count is the complete one. */
+async function countExpiries({ cluster }: ManifestSystem): Promise<number> {
+  const countAt = async (member: number) =>
+    sumOf(samplesOf(await (await cluster.get(member, '/v1/metrics')).text(), 'manifest_expiries_total'));
+  return Math.max(...(await Promise.all(cluster.members.map((_, member) => countAt(member)))));
 }
