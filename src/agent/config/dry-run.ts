@@ -1,5 +1,6 @@
 import { basename } from 'node:path';
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { isObject, listIn, textIn } from '../../shared/consul/file-definitions.ts';
 import { endpointText } from '../../shared/replicated/endpoints.ts';
@@ -58,7 +59,7 @@ export function problemLines(config: AgentConfig, { hasToken = false }: ReportOp
   const exposed = [...new Set(open)].filter((address) => !isLoopback(address));
   if (exposed.length > 0 && (hasToken || config.tokens.default)) {
     warnings.push(
-      `The API listens on ${exposed.join(' and ')}, and the agent adds its token to requests that have none. So everybody who can reach that address gets the rights of the token. Set client_addr = "127.0.0.1" unless you want that.`,
+      `The API listens on ${formatList(exposed)}, and the agent adds its token to requests that have none. So everybody who can reach that address gets the rights of the token. Set client_addr = "127.0.0.1" unless you want that.`,
     );
   }
   const owners = [...config.services, ...config.checks, ...config.watches];
@@ -81,7 +82,7 @@ function apiText({ httpAddresses, httpPort, httpsAddresses, httpsPort, tls }: Ag
 function listenerText(name: string, addresses: readonly string[], port: number | null): string {
   return port === null
     ? `no ${name}`
-    : `${name} on ${addresses.map((host) => endpointText({ host, port })).join(' and ')}`;
+    : `${name} on ${formatList(addresses.map((host) => endpointText({ host, port })))}`;
 }
 
 function defaultsLine({ name, check, meta, oneIdPerAddress }: ServiceDefault): string {

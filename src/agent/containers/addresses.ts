@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net';
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import type { Endpoint } from '../../shared/replicated/endpoints.ts';
 import type { ContainerNetwork, Engine, InspectedContainer } from './engine.ts';
 import { labelOf } from './labels.ts';
@@ -183,7 +184,8 @@ function addressOn({ Config, NetworkSettings }: Networked, { key, value }: Label
   const address = addressIn(networks.get(value) ?? networks.get(`${Config?.Labels?.[composeProjectLabel]}_${value}`));
   if (address) return address;
   const usable = [...networks].flatMap(([name, network]) => (addressIn(network) ? name : []));
-  const fix = usable.length > 0 ? `Use ${usable.join(' or ')}.` : 'Remove the label, and publish a port.';
+  const fix =
+    usable.length > 0 ? `Use ${formatList(usable, { word: 'or' })}.` : 'Remove the label, and publish a port.';
   throw wrongLabel(key, `names no network in which the container has an address. ${fix}`);
 }
 
