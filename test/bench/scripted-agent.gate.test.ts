@@ -13,14 +13,19 @@ useVirtualTime();
 const node = nodeOf(7);
 const names = ['api', 'db', 'web'];
 
-/** Returns a member, and a way to it that records each request without the values that are drawn at random. */
+/** Replaces what differs between any two agents: the leases, the claim, and the order of the instances in a batch. */
+function comparable(key: string, value: unknown): unknown {
+  if (key === 'lease_id') return typeof value;
+  if (key === 'claim') return Object(value).id.length;
+  return key === 'instances' ? [...(value as { id: string }[])].sort((a, b) => a.id.localeCompare(b.id)) : value;
+}
+
+/** Returns a member, and a function that records each request and sends it to that member. */
 async function startRecorded(isOlder: boolean) {
   const member = await RestartingMember.start();
   const requests: unknown[] = [];
   const send: Send = async (method, path, body): Promise<RestAnswer> => {
-    const withoutRandom = (key: string, value: unknown) =>
-      key === 'lease_id' ? typeof value : key === 'claim' ? Object(value).id.length : value;
-    requests.push({ method, path, body: body && JSON.parse(JSON.stringify(body, withoutRandom)) });
+    requests.push({ method, path, body: body && JSON.parse(JSON.stringify(body, comparable)) });
     if (isOlder && path === confirmationPath) return { status: 501, headers: {}, body: 'Not supported.' };
     return call(member.current.url, method, path, body);
   };

@@ -33,7 +33,7 @@ class Story {
   }
 
   some(count: number): string[] {
-    return Array.from({ length: count }, () => this.random.oneOf(names));
+    return Array.from({ length: count }, () => `service-${this.random.integer(names.length)}`);
   }
 
   drawResult(): Pick<HostedCheck, 'status' | 'output'> {

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryFiles } from '../../../../src/consensus/storage/memory-files.ts';
 import { hashOf, newToken } from '../../../../src/server/api/access/secrets.ts';
 import {
@@ -8,6 +8,7 @@ import {
 } from '../../../../src/shared/model/nodes/confirmations.ts';
 import { type HostedCheck, type HostedInstance, hostedPath } from '../../../../src/shared/model/nodes/hosted.ts';
 import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
+import { objectCache } from '../../../../src/state/registry/catalog/object-cache.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../dns/dns-member.ts';
@@ -67,10 +68,15 @@ async function restartedWith(services: readonly HostedInstance[]) {
 
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 
-test('one request restores the results of many instances', async () => {
+test('one request restores the results of many instances, and parses none of their registrations', async () => {
   const names = Array.from({ length: 130 }, (_, number) => `web-${number}`);
   const { registry, leases, unchanged, confirm } = await restartedWith(names.map((name) => hostedOf(name)));
+  // Each access to the cache counts, because it parses the registration if the cache has dropped it.
+  const spies = [vi.spyOn(objectCache, 'objectsOf'), vi.spyOn(objectCache, 'inPassing')];
+  onTestFinished(() => void vi.restoreAllMocks());
   expect(await confirm(unchanged)).toEqual(names.map(() => true));
+  const parsed = spies.flatMap(({ mock }) => mock.results.map(({ value }) => value.registration.name));
+  expect(new Set(parsed)).toEqual(new Set(['manifest-agent']));
   expect((await registry.heartbeats(leases.slice(1))).failed).toEqual([]);
   for (const name of names) {
     const [record] = (await registry.getInstances(name, {})).value;
