@@ -10,7 +10,8 @@ import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
-import type { Command, RegistryEvent, Stamp } from '../../shared/replicated/machine.ts';
+import type { EventHeader } from '../../shared/replicated/instance-header.ts';
+import type { Command, Stamp } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import {
   type ClientCommand,
@@ -302,7 +303,7 @@ export class Proposals {
   }
 
   /** An instance changed or was removed. A registration in the log that replaces it may now add more to the state. */
-  changed({ type, instance }: RegistryEvent): void {
+  changed({ type, instance }: EventHeader): void {
     if (type === 'status' || this.#replacing.size === 0) return;
     const entry = this.#replacing.get(keyOf(instance.registration));
     if (!entry?.replaces) return;
@@ -341,7 +342,7 @@ export class Proposals {
   }
 }
 
-function keyOf({ name, id }: Registration): string {
+function keyOf({ name, id }: Pick<Registration, 'name' | 'id'>): string {
   return `${name}/${id}`;
 }
 

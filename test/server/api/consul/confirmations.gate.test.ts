@@ -9,6 +9,7 @@ import {
 import { type HostedCheck, type HostedInstance, hostedPath } from '../../../../src/shared/model/nodes/hosted.ts';
 import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
 import { objectCache } from '../../../../src/state/registry/catalog/object-cache.ts';
+import { tolerateGuardedErrors } from '../../../harness/invariants.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { startMember } from '../dns/dns-member.ts';
@@ -71,6 +72,8 @@ const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 test('one request restores the results of many instances, and parses none of their registrations', async () => {
   const names = Array.from({ length: 130 }, (_, number) => `web-${number}`);
   const { registry, leases, unchanged, confirm } = await restartedWith(names.map((name) => hostedOf(name)));
+  // The checks of the invariants would read every instance.
+  onTestFinished(tolerateGuardedErrors());
   // Each access to the cache counts, because it parses the registration if the cache has dropped it.
   const spies = [vi.spyOn(objectCache, 'objectsOf'), vi.spyOn(objectCache, 'inPassing')];
   onTestFinished(() => void vi.restoreAllMocks());
