@@ -102,8 +102,9 @@ describeInBrowser('the timeline', () => {
   it('shows the time of day of changes from earlier days as well', async () => {
     await using page = await openUi(registry.url, { path: '/timeline', size: 'phone' });
     await page.clock.setFixedTime(Date.now() + 2 * 86_400_000);
-    const dated = page.locator('.change time', { hasText: /^\w+ \d+, \d\d:\d\d$/ });
+    const dated = page.locator('.change time', { hasText: /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/ });
     await dated.first().waitFor();
+    expect(await page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth)).toBe(true);
   });
 
   it('shows the numbers of the API, and equal changes as one row', async () => {

@@ -4,6 +4,7 @@ import type { ServiceFact } from '../../../../src/shared/model/causes/service-fa
 import { hasBefallen, ttl } from '../bounds.ts';
 import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';
+import { declaredBy } from '../registrations.ts';
 import { msOfTimestamp, type Reports } from '../reports.ts';
 import { SeenCalls } from '../seen-calls.ts';
 import { deaths, type Place, type SpellKind, silences } from '../truth.ts';
@@ -81,6 +82,13 @@ export class FactsTrue {
   #judgeSeen(fact: ServiceFact): void {
     const { seen, instances = [], service, text } = fact;
     if (seen === undefined || ofCalls.includes(seen)) return;
+    if (seen === 'needed') {
+      const { services } = this.#fleet.day;
+      const labels = services.filter(({ name }) => name === this.#service.name).map(({ label }) => label);
+      const isNeeded = services.some((each) => labels.includes(declaredBy(each) ?? ''));
+      this.#fleet.story.expect('5-false-seen-needed', isNeeded, `no service needs it, but a fact says: ${text}`);
+      return;
+    }
     const all = placesIn(this.#fleet, this.#service, service);
     const named = all.filter(({ ids }) => ids.some((id) => instances.includes(id)));
     const atMs = fact.at ? msOfTimestamp(fact.at) : 0;
