@@ -1,7 +1,12 @@
 /** This file has the types of Consul's keys, which hold configuration and coordinate programs (docs/consul.md). */
 
-/** These limits are Consul's. */
+/**
+ * Consul's limit for one value, and for all values of a transaction together. A whole command has its own limit,
+ * `maxKeysCommandBytes`.
+ */
 export const maxValueBytes = 512 * 1024;
+
+/** This limit is Consul's. */
 export const maxOperationsPerTransaction = 128;
 
 /** Consul before 1.14, and Manifest below feature level 10, accept only this many operations in a transaction. */
