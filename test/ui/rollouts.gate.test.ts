@@ -29,7 +29,7 @@ describeInBrowser('the overview during rollouts', () => {
     await start('cart', 'cart-5');
 
     await using page = await openUi(registry.url);
-    await page.getByText(/^cart: 4 instances are serving.* not ready/).waitFor();
+    await page.getByText(/^cart: .* not ready.* 4 instances are serving/).waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Silence: 4 instances of 4 services .*\s+Down: a, b, c, d\s/),
       expect.stringMatching(/^shop partly down: 1 of 4 instances is serving.* not ready.*2\.0\.0/s),
