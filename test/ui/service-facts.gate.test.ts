@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { expect, it, onTestFinished } from 'vitest';
+import { phrase, timeOf } from '../../src/shared/base/text/phrases.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { RawXdsStream } from '../server/api/xds/xds-client.ts';
@@ -109,9 +110,9 @@ describeInBrowser('what the web UI knows about a service', () => {
       text.replace('"status":"up"', '"status":"unknown","presumed":"up"'),
     );
     const at = new Date().toISOString();
-    const summary = `It ended at ${at.replace(/\.\d+/, '')}.`;
+    const statements = [{ kind: 'history', ...phrase`It ended at ${timeOf(Date.parse(at))}.` }];
     await change(/\/v1\/why\//, (text) =>
-      JSON.stringify({ ...JSON.parse(text), began_at: at, summary, current_facts: undefined }),
+      JSON.stringify({ ...JSON.parse(text), began_at: at, statements, current_facts: undefined }),
     );
     await page.reload();
     await page.locator('.service-instances').getByRole('cell', { name: 'presumed up' }).waitFor();
