@@ -13,7 +13,6 @@ import type {
   WatchEvent,
 } from '../shared/model/results.ts';
 import type { ClusterWatchQuery, InstanceWatchQuery, ServiceSummary } from '../shared/model/service.ts';
-import type { NodeMaintenanceUpdate } from '../shared/replicated/drains/node-request.ts';
 import { longName } from '../shared/replicated/environment-names.ts';
 import type { Expectation, ExpectationResult } from '../shared/replicated/expectation.ts';
 import type { LockKey, LockRecord, LocksQuery } from '../shared/replicated/locks/locks.ts';
@@ -25,6 +24,7 @@ import type {
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
+  NodeMaintenanceUpdate,
   RegistrationBody,
   RegistrationResult,
 } from '../shared/replicated/records.ts';

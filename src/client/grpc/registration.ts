@@ -1,6 +1,5 @@
 import { schema } from '../../shared/grpc-messages/schema.ts';
 import { toUpdateRequest, type UpdateRequest } from '../../shared/grpc-messages/update-messages.ts';
-import type { NodeMaintenanceUpdate } from '../../shared/replicated/drains/node-request.ts';
 import type { RestartRun } from '../../shared/replicated/drains/runs.ts';
 import { invalidField } from '../../shared/replicated/errors.ts';
 import type { Expectation } from '../../shared/replicated/expectation.ts';
@@ -8,6 +7,7 @@ import type {
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
+  NodeMaintenanceUpdate,
   RegistrationBody,
   RegistrationResult,
 } from '../../shared/replicated/records.ts';

@@ -14,7 +14,6 @@ import type {
   ServiceSummary,
 } from '../../shared/model/service.ts';
 import type { OpenSourceRequest } from '../../shared/model/sources/source-service.ts';
-import type { NodeMaintenanceUpdate } from '../../shared/replicated/drains/node-request.ts';
 import { invalidField, invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import type { Expectation } from '../../shared/replicated/expectation.ts';
 import type { LockKey } from '../../shared/replicated/locks/locks.ts';
@@ -23,6 +22,7 @@ import type {
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
+  NodeMaintenanceUpdate,
   RegistrationResult,
   Resignation,
 } from '../../shared/replicated/records.ts';

@@ -11,7 +11,6 @@ import type { Rights, StoredToken } from './access/tokens.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './consul/compat.ts';
 import type { Shortfall } from './drains/guard.ts';
-import type { NodeMaintenanceUpdate } from './drains/node-request.ts';
 import type { EnvironmentRefusal } from './environment-refusals.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './locks/lease-commands.ts';
@@ -22,6 +21,7 @@ import type {
   Environment,
   MaintenanceUpdate,
   Metadata,
+  NodeMaintenanceUpdate,
   Presumption,
   Registration,
   RegistrationResult,

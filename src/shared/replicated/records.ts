@@ -203,6 +203,15 @@ export interface MaintenanceUpdate extends DrainGuard {
   readonly reason?: string | undefined;
 }
 
+/** `min_up` applies to each service of the node, but not to the instance that stands for the node itself. */
+export interface NodeMaintenanceUpdate extends DrainGuard {
+  /** The name of a host agent's node, in any letter case. */
+  readonly node: string;
+  readonly draining: boolean;
+  /** Why the node is drained, in at most 200 characters. The history shows the reason. */
+  readonly reason?: string | undefined;
+}
+
 export interface HeartbeatTarget {
   readonly name: string;
   readonly id: string;

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { nodeNames } from '../nodes/nodes.ts';
-import type { DrainGuard } from '../records.ts';
+import type { NodeMaintenanceUpdate } from '../records.ts';
 import { flag, objectError } from '../validation/common-schemas.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { drainGuardFields, reason } from '../validation/registration-schemas.ts';
@@ -30,12 +30,3 @@ export function parseNodeMaintenance(input: unknown): NodeMaintenanceUpdate {
 
 /** The drain of a node can cover this many services, so that its command fits into one log entry. */
 export const maxServicesOfNode = 1_000;
-
-/** `min_up` applies to each service of the node, but not to the instance that stands for the node itself. */
-export interface NodeMaintenanceUpdate extends DrainGuard {
-  /** The name of a host agent's node, in any letter case. */
-  readonly node: string;
-  readonly draining: boolean;
-  /** Why the node is drained, in at most 200 characters. The history shows the reason. */
-  readonly reason?: string | undefined;
-}
