@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../../harness/python.ts';
 import { buildPackage, builds, buildsWithLevels, compiler } from './packages.ts';
-import { entryPoints, exportsOf, surface } from './surface.ts';
+import { entryPoints, exportsOf, generic, surface } from './surface.ts';
 
 /** @returns what a program of Node.js prints, even if it fails */
 async function outputOf(parameters: readonly string[], cwd: string): Promise<string> {
@@ -38,9 +38,6 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
     : never;
 declare function none<T extends never>(): void;
 `;
-
-/** These types need an argument. */
-const generic = /^(Read(Response|Answer)|Resolved)$/;
 
 /** The changelog announces these new defaults. Without `keep`, a cache now lasts through an outage of 24 hours. */
 const changedDefaults = ['chora_manifest_client.CachedRegistry.__init__(keep=300.0)'];

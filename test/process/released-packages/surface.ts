@@ -11,6 +11,9 @@ import { importFrom, programOf } from './packages.ts';
 
 export const entryPoints = ['client/index', 'client/grpc/index', 'testing/index'];
 
+/** These exported types need an argument. */
+export const generic = /^(Read(Response|Answer)|Resolved)$/;
+
 function textsIn(directory: string, pattern: RegExp): string[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((name) => pattern.test(name))
