@@ -33,7 +33,8 @@ export interface Entrance {
   readonly dnsPort?: number | undefined;
 }
 
-export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
+/** An empty token stands for a caller without a token. */
+export const bearer = (token: string): Record<string, string> => (token ? { authorization: `Bearer ${token}` } : {});
 
 export function openHttp({ url, dispatcher }: Entrance, token: string, { method, path, body }: HttpRequest) {
   const ofBody = body !== undefined && { 'content-type': 'application/json' };

@@ -10,7 +10,12 @@ import type { Step } from './steps.ts';
 import { isVarying } from './varying.ts';
 
 /** The listed differences that any comparison has seen. */
-export const seenDifferences = new Set<Pattern>();
+const seenDifferences = new Set<Pattern>();
+
+/** Returns the reasons of the listed differences that no comparison has seen. */
+export function findUnseen(listed: readonly Pattern[]): string[] {
+  return listed.filter((each) => !seenDifferences.has(each)).map(({ reason }) => reason);
+}
 
 const shown = (value: unknown): string => JSON.stringify(value)?.slice(0, 700);
 
@@ -27,10 +32,17 @@ export class Comparison {
     this.sides = sides;
   }
 
-  /** @param options the variables of both members */
-  static async start(options: Readonly<Record<string, string>> = {}): Promise<Comparison> {
+  /**
+   * @param options the variables of both members
+   * @param startFront starts a program in front of a member, and returns the side whose requests go to that program
+   */
+  static async start(
+    options: Readonly<Record<string, string>> = {},
+    startFront: (side: Side) => Side | Promise<Side> = (side) => side,
+  ): Promise<Comparison> {
+    const start = (root: string): Promise<Side> => startSide(root, options).then(startFront);
     const released = await buildPackage(latestRelease);
-    return new Comparison(await Promise.all([startSide(released, options), startSide(projectDirectory, options)]));
+    return new Comparison(await Promise.all([start(released), start(projectDirectory)]));
   }
 
   /** A field is not new if the release returns it in other cases, as it does with `leader` or `draining`. */

@@ -20,6 +20,8 @@ export interface Pattern {
   /** Narrows the pattern to certain values. */
   readonly when?: (difference: Difference) => boolean;
   readonly reason: string;
+  /** This is true if only a host agent shows the difference. */
+  readonly needsAgent?: boolean;
 }
 
 export function fits({ title, path, when }: Pattern, difference: Difference): boolean {

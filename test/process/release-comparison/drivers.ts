@@ -1,43 +1,61 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { onTestFinished } from 'vitest';
 import { httpLibraries } from '../../harness/http-libraries.ts';
 import { noInstallation } from '../no-installation.ts';
-import { adminToken, type Side } from './side.ts';
+import type { Side } from './side.ts';
 
 /** One process for each side, which uses the code of that side's build. It answers each line of JSON with another one. */
 export interface Drivers {
   ask<Result>(side: Side, request: object): Promise<Result>;
 }
 
-type Language = 'TypeScript' | 'Python';
+export type Language = 'TypeScript' | 'Python';
 
-function startDriver(language: Language, { root, entrance }: Side): (request: object) => Promise<string> {
+/**
+ * Starts a program of this folder with the client, the entrance and the token of a side. It is killed when the test ends.
+ * @param name the name of its file, without the extension of the language
+ * @param variables further variables, of which `PYTHON` chooses the interpreter
+ */
+export function startClientProgram(
+  language: Language,
+  name: string,
+  { root, entrance, token, caFile }: Side,
+  variables: Readonly<Record<string, string>> = {},
+): ChildProcessWithoutNullStreams {
   const PYTHONPATH = [httpLibraries, join(root, 'clients/python/src')].join(delimiter);
   const env = {
     ...noInstallation,
     PATH: process.env.PATH,
     PYTHONPATH,
     MANIFEST_URL: entrance.url,
-    MANIFEST_AUTH_TOKEN: adminToken,
+    MANIFEST_AUTH_TOKEN: token,
+    MANIFEST_CA_FILE: caFile,
+    ...variables,
   };
+  const python = variables.PYTHON ?? process.env.PYTHON ?? 'python3';
   const [program, ...parameters] =
-    language === 'Python' ? [process.env.PYTHON ?? 'python3', 'driver.py'] : [process.execPath, 'driver.mjs', root];
+    language === 'Python' ? [python, `${name}.py`] : [process.execPath, `${name}.mjs`, root];
   const child = spawn(program, parameters, { cwd: import.meta.dirname, env });
+  onTestFinished(async () => {
+    if (child.kill('SIGKILL')) await once(child, 'exit');
+  });
+  return child;
+}
+
+function startDriver(language: Language, side: Side): (request: object) => Promise<string> {
+  const child = startClientProgram(language, 'driver', side);
   let errors = '';
   child.stderr.on('data', (text) => {
     errors = (errors + text).slice(-4_000);
-  });
-  onTestFinished(async () => {
-    if (child.kill('SIGKILL')) await once(child, 'exit');
   });
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   return async (request) => {
     child.stdin.write(`${JSON.stringify(request)}\n`);
     const { done, value } = await lines.next();
-    if (done) throw new Error(`The driver of ${root} has ended: ${errors}`);
+    if (done) throw new Error(`The driver of ${side.root} has ended: ${errors}`);
     return value;
   };
 }

@@ -1,10 +1,11 @@
 /**
- * The intended differences from the latest release. An entry may only be an addition, a corrected wrong result or a closed
- * security hole. A difference that breaks a working program is a fault, and must not be listed.
+ * The intended differences from the latest release. An entry may only be an addition, a corrected wrong result, a closed
+ * security hole or the replaced sentences of a report. A difference that breaks a working program is a fault, and must not be listed.
  */
 
+import type { ServiceFact } from '../../../src/shared/model/causes/service-facts.ts';
 import { latestReleasedVersion } from '../../harness/released-programs.ts';
-import type { Pattern } from './differences.ts';
+import type { Difference, Pattern } from './differences.ts';
 
 interface Changes {
   /** The titles of the routes and RPCs that the release lacks. They get no requests. */
@@ -12,30 +13,55 @@ interface Changes {
   readonly differences: readonly Pattern[];
 }
 
-const upWithoutCheck = 'up (not checked)';
+const upWithoutCheck = /up \((\d+ of \d+ )?not checked\)/;
+
+/** @param value a list of facts, or such lists by their kinds */
+const factsIn = (value: unknown): ServiceFact[] => Object.values<ServiceFact>(Object(value)).flat();
+
+/** A report names the environment of such a fact in a further fact. */
+const isAboutMissingCheck = ({ kind, text }: ServiceFact): boolean =>
+  kind === 'not_checked' || (kind === 'environment' && upWithoutCheck.test(text));
+
+function lacksOnlyEarlierFailures({ released, built }: Difference): boolean {
+  const subjectsOf = (facts: readonly ServiceFact[]): string => facts.map(({ subject }) => subject).join();
+  const kept = factsIn(released).filter(({ text }) => !text?.includes('up, after a failure'));
+  const checked = factsIn(built).filter(({ text }) => !upWithoutCheck.test(text));
+  return kept.length < factsIn(released).length && subjectsOf(kept) === subjectsOf(checked);
+}
 
 /** Only the entry of the latest release applies, so a new release begins with empty lists. */
 const since: Readonly<Record<string, Changes>> = {
   '0.7.0': {
-    addedRoutes: [],
+    addedRoutes: ['Consul PUT /agent/hosted/results'],
     differences: [
       {
         reason: 'Added: facts of the kind "not_checked". The API says that a later release can add kinds.',
-        path: /facts\.not_checked in [\w-]+$/,
-        when: ({ released }) => released === undefined,
+        path: /facts(\.(not_checked|environment) in [\w-]+)?$/,
+        when: ({ released, built }) => released === undefined && factsIn(built).every(isAboutMissingCheck),
       },
       {
         reason: 'Added: a fact names a dependency that is up only because nothing checks it.',
         path: /facts\.dependency in [\w-]+(\[\+\])?$/,
         when: ({ released, built }) =>
-          released === undefined && [built].flat().every((fact) => Object(fact).text.includes(upWithoutCheck)),
+          released === undefined && [built].flat().every((fact) => upWithoutCheck.test(Object(fact).text)),
       },
       {
         reason:
           'Corrected: the verdicts of MCP, which are words for a model, called a service "up" that nothing checks.',
         title: /^MCP/,
         path: /\.(verdict|dependency_status\.[^.]+)$/,
-        when: ({ released = 'up', built }) => released === 'up' && built === upWithoutCheck,
+        when: ({ released = 'up', built }) => released === 'up' && upWithoutCheck.test(String(built)),
+      },
+      {
+        reason:
+          'Replaced sentences: the table of changes now gives the facts that only name a change before an outage.',
+        title: /why/i,
+        path: /\.facts\.changes\b/,
+      },
+      {
+        reason: 'Replaced sentences: the table of changes shows the earlier failure of a dependency that is up again.',
+        path: /facts(\.dependency in [\w-]+)?$/,
+        when: lacksOnlyEarlierFailures,
       },
       {
         reason: 'Added: doctor warns about instances that nothing checks, and keeps its exit code.',
@@ -48,6 +74,13 @@ const since: Readonly<Record<string, Changes>> = {
         title: /GET \/agent/,
         path: /\.Proxy$/,
         when: ({ released, built }) => built === undefined && JSON.stringify(released) === '{}',
+      },
+      {
+        reason: 'Corrected: Consul always sends a coordinate, and the host agent sent null.',
+        title: /GET \/agent\/self$/,
+        path: /^body\.Coord$/,
+        when: ({ released }) => released === null,
+        needsAgent: true,
       },
     ],
   },

@@ -38,6 +38,12 @@ export function withFactsByKind(value: unknown, key = ''): unknown {
     }
     return lists;
   }
+  // The changes before an outage are compared apart from its evidence and its effects.
+  if (Array.isArray(value) && key === 'facts' && value.every((fact) => typeof fact === 'object')) {
+    const isChange = ({ kind }: Answer['body']): boolean => kind === 'change';
+    const lists = { changes: value.filter(isChange), others: value.filter((fact) => !isChange(fact)) };
+    return Object.fromEntries(Object.entries(lists).filter(([, list]) => list.length > 0));
+  }
   if (Array.isArray(value)) return value.map((each) => withFactsByKind(each));
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withFactsByKind(each, name)]));
@@ -58,7 +64,7 @@ function plainBody(body: Answer['body']): unknown {
       intervals: { at: body.intervals[0]?.at, changes: sumOf('changes'), failures: sumOf('failures') },
     };
   }
-  return body?.problems || body?.current_facts || body?.explanation ? withFactsByKind(body) : body;
+  return body?.problems || body?.facts || body?.current_facts || body?.explanation ? withFactsByKind(body) : body;
 }
 
 export function plainAnswer({ status, headers, body }: Answer): Answer {

@@ -6,39 +6,38 @@
  */
 
 import { describe, expect, test } from 'vitest';
-import { isFurther } from '../../../src/shared/replicated/environment-names.ts';
 import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { History, type Life } from '../../visibility/history.ts';
-import { type Route, routes } from '../../visibility/routes.ts';
+import type { Route } from '../../visibility/routes.ts';
 import { isMissing } from '../programs/program.ts';
-import { Comparison, seenDifferences } from './comparison.ts';
+import { Comparison, findUnseen } from './comparison.ts';
 import { startDrivers } from './drivers.ts';
-import { addedRoutes, listedDifferences } from './listed-differences.ts';
+import { listedDifferences } from './listed-differences.ts';
+import { firstSeed, seeds } from './seeds.ts';
 import { callsIn } from './traffic/calls.ts';
-import { consulTraffic, keepNodesAlive, nodeDrains, openRegion, writesOf } from './traffic/cluster.ts';
+import {
+  consulTraffic,
+  keepNodesAlive,
+  nodeDrains,
+  openRegion,
+  withoutFurtherEnvironments,
+  writesOf,
+} from './traffic/cluster.ts';
 import { commandTraffic } from './traffic/commands.ts';
 import { expectationAfterDrainedMove, InstanceTraffic } from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
-import { lockAndKeysOf, requestFor } from './traffic/lookups.ts';
+import { lockAndKeysOf, others, reads, requestFor } from './traffic/lookups.ts';
 import { mistakes } from './traffic/mistakes.ts';
 import { situationsOf } from './traffic/situations.ts';
 import { tokenTraffic } from './traffic/tokens.ts';
 import { blockingReads, checksAndExpiry, openWatches } from './traffic/waiting.ts';
 
-const firstSeed = Number(process.env.COMPARISON_SEED ?? 1);
-const seedCount = Number(process.env.COMPARISON_SEEDS ?? (isLongRun ? 6 : 1));
-const seeds = Array.from({ length: seedCount }, (_, at) => firstSeed + at);
-
 const lacksPython = isMissing([httpLibraries], howToInstall);
 
 const libraries = ['httpx', 'requests', 'aiohttp'];
-
-const releasedRoutes = routes.filter(({ title }) => !addedRoutes.includes(title));
-const reads = releasedRoutes.filter(({ operation }) => operation.right === 'read');
-const others = releasedRoutes.filter((route) => !reads.includes(route));
 
 /** These routes have accepted a request. */
 const reached = new Set<Route>();
@@ -59,11 +58,7 @@ describe.each(seeds)('with seed %i', (seed) => {
     const comparison = await Comparison.start(seed % 2 === 0 ? { MANIFEST_DEFAULT_ENVIRONMENT: 'production' } : {});
     const random = new SimulatedRandom(`APIs ${seed}`);
     const [history, instances] = [new History(random), new InstanceTraffic(random)];
-    // The history also has instances in further environments, which the comparison does not register.
-    const lives = () =>
-      [...history.lives, ...instances.lives].map((life) =>
-        isFurther(life.environment) ? { ...life, environment: undefined } : life,
-      );
+    const lives = () => withoutFurtherEnvironments([...history.lives, ...instances.lives]);
     comparison.sides.forEach(keepNodesAlive);
     await comparison.sendAll([openRegion(), ...writesOf(history.beginning()), ...instances.steps(30)]);
     await comparison.sendAll(lockAndKeysOf(lives()));
@@ -116,5 +111,5 @@ test('each route and each RPC that reads has accepted a request', () => {
 
 // Some differences need the traffic of several seeds.
 test.runIf(isLongRun && firstSeed === 1)('each listed difference still occurs', () => {
-  expect(listedDifferences.filter((each) => !seenDifferences.has(each)).map(({ reason }) => reason)).toEqual([]);
+  expect(findUnseen(listedDifferences.filter(({ needsAgent }) => !needsAgent))).toEqual([]);
 });

@@ -1,4 +1,6 @@
+import { readFileSync, writeFileSync } from 'node:fs';
 import http2 from 'node:http2';
+import { join } from 'node:path';
 import { Agent } from 'undici';
 import { onTestFinished } from 'vitest';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
@@ -7,7 +9,8 @@ import { projectDirectory } from '../../harness/python.ts';
 import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import { destroySession } from '../../server/http2/destroy-session.ts';
 import { type Entrance, sendHttp } from '../../visibility/channels.ts';
-import { programOf } from '../released-packages/packages.ts';
+import { noInstallation } from '../no-installation.ts';
+import { commandOf, programOf } from '../released-packages/packages.ts';
 
 export const adminToken: string = adminTokenOf(clusterSecret);
 
@@ -15,7 +18,14 @@ export const adminToken: string = adminTokenOf(clusterSecret);
 export interface Side {
   /** The directory of the build, with its clients and its command line. */
   readonly root: string;
+  readonly member: Entrance;
+  /** The steps go here: to the member, or to a gateway or a host agent in front of it. */
   readonly entrance: Entrance;
+  /** The steps use this token, unless they name their own. */
+  readonly token: string;
+  /** The CA of a member that uses TLS. */
+  readonly caFile: string | undefined;
+  /** The ports of the member, and those that are reserved for a program in front of it and for a service. */
   readonly ports: Readonly<Record<string, number>>;
   /** Each cluster begins with another revision and another index of Consul, and counts on in the same way. */
   readonly origin: { readonly revision: number; readonly index: number };
@@ -30,9 +40,19 @@ const longLeases = {
   MANIFEST_REMOVE_AFTER: '1200',
 };
 
-/** Starts a member that runs until the test ends. Anybody may read, and a write needs a token. */
+/** The options of a member that requires TLS and a token. */
+export const secured = { MANIFEST_SECURE: 'true', MANIFEST_ANONYMOUS: 'none', MANIFEST_DNS_ALLOW: '127.0.0.0/8' };
+
+/** Opens a session of HTTP/2, which lasts until the test ends. */
+export function connect(url: string, ca?: string): http2.ClientHttp2Session {
+  const session = http2.connect(url, { ca });
+  onTestFinished(() => destroySession(session));
+  return session;
+}
+
+/** Starts a member that runs until the test ends. By default, anybody may read, and a write needs a token. */
 export async function startSide(root: string, options: Readonly<Record<string, string>>): Promise<Side> {
-  const [dns = 0] = await freePorts(1);
+  const [dns = 0, front = 0, frontXds = 0, frontDns = 0, service = 0] = await freePorts(5);
   const env = {
     ...patientRequests,
     ...longLeases,
@@ -41,13 +61,32 @@ export async function startSide(root: string, options: Readonly<Record<string, s
     ...options,
   };
   const program = root === projectDirectory ? undefined : programOf(root);
-  const cluster = await Cluster.start({ nodes: 1, program, env });
+  const cluster = await Cluster.start({ nodes: 1, program, env, manual: true });
   onTestFinished(() => cluster.stop());
-  const [dispatcher, session] = [new Agent(), http2.connect(`http://${cluster.grpcAddresses[0]}`)];
-  onTestFinished(async () => void (await Promise.all([dispatcher.destroy(), destroySession(session)])));
-  const entrance = { url: cluster.url(0), dispatcher, grpc: session, xds: session, dnsPort: dns };
+  cluster.startMember(0);
+  const isReady = async () => (await cluster.get(0, '/readyz')).ok || undefined;
+  await waitFor(isReady, { timeoutMs: 90_000, everyMs: 100, what: 'the member' });
+
   const { rest = 0, grpc = 0, peer = 0 } = cluster.members[0] ?? {};
-  return { root, entrance, ports: { rest, grpc, peer, dns }, origin: await originOf(entrance), chosen: new Map() };
+  const scheme = options.MANIFEST_SECURE ? 'https' : 'http';
+  const url = `${scheme}://127.0.0.1:${rest}`;
+  const caFile = options.MANIFEST_SECURE && (await saveCa(root, url, cluster.directory));
+  const ca = caFile && readFileSync(caFile, 'utf8');
+  const [dispatcher, session] = [new Agent({ connect: { ca } }), connect(`${scheme}://127.0.0.1:${grpc}`, ca)];
+  onTestFinished(() => dispatcher.destroy());
+  const member = { url, dispatcher, grpc: session, xds: session, dnsPort: dns };
+  const ports = { rest, grpc, peer, dns, front, frontXds, frontDns, service };
+  const origin = await originOf(member);
+  return { root, member, entrance: member, token: adminToken, caFile, ports, origin, chosen: new Map() };
+}
+
+/** Saves the CA that the build's own command prints. @returns the path of the file */
+async function saveCa(root: string, url: string, directory: string): Promise<string> {
+  const [secretFile, caFile] = [join(directory, 'cluster-secret'), join(directory, 'ca.pem')];
+  writeFileSync(secretFile, clusterSecret);
+  const env = { ...noInstallation, MANIFEST_URL: url, MANIFEST_CLUSTER_SECRET_FILE: secretFile };
+  writeFileSync(caFile, await commandOf(root, ['ca'], env));
+  return caFile;
 }
 
 /** The member's registration of itself is the last change before the test begins. */

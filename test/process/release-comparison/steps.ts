@@ -1,7 +1,7 @@
 import { methods } from '../../server/api/all-operations.ts';
 import { type Answer, type GrpcMethod, sendGrpc, sendHttp } from '../../visibility/channels.ts';
 import { plainAnswer } from './plain-answers.ts';
-import { adminToken, type Side } from './side.ts';
+import type { Side } from './side.ts';
 
 /** One request that both releases get. */
 export interface Step<Result = unknown> {
@@ -27,7 +27,7 @@ export function filled<T>(request: T, side: Side): T {
 }
 
 export interface StepOptions {
-  /** The default is the token of an admin. */
+  /** The default is the token of the side. */
   readonly token?: string;
   /** Returns the values of a successful response that later requests need. */
   readonly keep?: (body: Answer['body']) => Record<string, string | number | undefined>;
@@ -36,19 +36,33 @@ export interface StepOptions {
 function stepOf<Request>(
   title: string,
   request: Request,
-  { token = adminToken, keep }: StepOptions,
+  { token, keep }: StepOptions,
   send: (side: Side, token: string, request: Request) => Promise<Answer>,
 ): Step<Answer> {
   return {
     title,
-    text: JSON.stringify({ ...request, token: token === adminToken ? undefined : token }),
+    text: JSON.stringify({ ...request, token }),
     async send(side) {
-      const answer = await send(side, String(filled(token, side)), filled(request, side));
+      const answer = await send(side, token ? String(filled(token, side)) : side.token, filled(request, side));
       for (const [name, value] of Object.entries((answer.status < 300 && keep?.(answer.body)) || {}))
         if (value !== undefined) side.chosen.set(name, value);
       return plainAnswer(answer);
     },
   };
+}
+
+/** Sends a step with another token than the admin's. @param token a token, the text of `chosen`, or '' for no token */
+export function withToken<Result>(token: string, step: Step<Result>): Step<Result> {
+  return {
+    ...step,
+    text: `${step.text} with the token '${token}'`,
+    send: (side) => step.send({ ...side, token: filled(token, side) }),
+  };
+}
+
+/** Sends a step directly to the member, although the side has a gateway or a host agent. */
+export function atMember<Result>(step: Step<Result>): Step<Result> {
+  return { ...step, send: (side) => step.send({ ...side, entrance: side.member }) };
 }
 
 /** @param line the method and the path below `/v1`, as in `GET /services?tag=a` */

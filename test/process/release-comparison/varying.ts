@@ -26,6 +26,7 @@ const varying: readonly Pattern[] = [
   },
   { reason: 'the feature level of the release', path: /\.feature_level$/ },
   { reason: 'the time and the id of a request', path: /^headers\.(date|x-request-id)$|\.request_id$/ },
+  { reason: 'the random identity of the cluster, in a refusal', path: /\.details\.cluster_identity$/ },
   { reason: 'added fields make a body longer', path: /^headers\.content-length$/ },
   {
     reason: 'the checksum of a body, after its revision',

@@ -1,6 +1,7 @@
 /** The writes of host agents, of programs that use Consul's API, and of the sync with another region. */
 
 import { onTestFinished } from 'vitest';
+import { isFurther } from '../../../../src/shared/replicated/environment-names.ts';
 import type { SimulatedRandom } from '../../../simulation/random.ts';
 import { sendHttp } from '../../../visibility/channels.ts';
 import { type Step as HistoryStep, type Life, nodes, region, visiblePartOf } from '../../../visibility/history.ts';
@@ -26,13 +27,18 @@ export function* writesOf(history: Iterable<HistoryStep>): Generator<Step> {
   }
 }
 
+/** A history also has instances in further environments, which `writesOf` does not register. */
+export function withoutFurtherEnvironments(lives: readonly Life[]): Life[] {
+  return lives.map((life) => (isFurther(life.environment) ? { ...life, environment: undefined } : life));
+}
+
 /** Sends the heartbeats of the host agents until the test ends. Their leases are short, whatever the member's options are. */
-export function keepNodesAlive({ entrance, chosen: values }: Side): void {
+export function keepNodesAlive({ member, chosen: values }: Side): void {
   const timer = setInterval(() => {
     const hosted = [...values.keys()].filter((key) => key.startsWith('hosted ')).map((key) => key.split(' '));
     const body = { instances: hosted.map(([, name, id]) => ({ name, id })) };
     // A heartbeat can meet the end of the test.
-    sendHttp(entrance, adminToken, { method: 'POST', path: '/v1/heartbeats', body }).catch(() => {});
+    sendHttp(member, adminToken, { method: 'POST', path: '/v1/heartbeats', body }).catch(() => {});
   }, 2_000);
   onTestFinished(() => clearInterval(timer));
 }

@@ -4,13 +4,17 @@ import { claimId } from '../../../server/api/all-operations.ts';
 import type { SimulatedRandom } from '../../../simulation/random.ts';
 import type { Answer } from '../../../visibility/channels.ts';
 import type { Life } from '../../../visibility/history.ts';
-import type { Route } from '../../../visibility/routes.ts';
+import { type Route, routes } from '../../../visibility/routes.ts';
 import { randomTopic } from '../../../visibility/topics.ts';
 import { plainViewer } from '../../../visibility/viewers.ts';
+import { addedRoutes } from '../listed-differences.ts';
 import { plainAnswer } from '../plain-answers.ts';
-import { adminToken } from '../side.ts';
 import { http, type Step } from '../steps.ts';
 import { tags } from './instances.ts';
+
+const releasedRoutes = routes.filter(({ title }) => !addedRoutes.includes(title));
+export const reads: readonly Route[] = releasedRoutes.filter(({ operation }) => operation.right === 'read');
+export const others: readonly Route[] = releasedRoutes.filter((route) => !reads.includes(route));
 
 /** No instance has the last of these labels as a tag. */
 const labels = [...tags, 'qa', 'dev', 'v2-1', 'v1.2', 'old-on-staging'];
@@ -32,6 +36,6 @@ export function requestFor(route: Route, random: SimulatedRandom, lives: readonl
     title: route.title,
     text: probe.text,
     isRead: route.operation.right === 'read',
-    send: async ({ entrance }) => plainAnswer(await probe.send(entrance, adminToken)),
+    send: async ({ entrance, token }) => plainAnswer(await probe.send(entrance, token)),
   };
 }
