@@ -119,6 +119,17 @@ test('an instance that differs in anything but its missing results is neither co
   expect(await confirm([web])).toEqual([true]);
 });
 
+test('a heartbeat that asks for results is not remembered as refused, but one with a wrong lease is', async () => {
+  const { url, registry, unchanged } = await restartedWith([hostedOf('web')]);
+  const [{ name, id, lease_id }] = unchanged;
+  const refusalsAfter = async (lease: number) => {
+    await call(url, 'POST', '/v1/heartbeats', { instances: [{ name, id, lease_id: lease }] });
+    return registry.refusals.news(0).map(({ error }) => error);
+  };
+  expect(await refusalsAfter(lease_id)).toEqual([]);
+  expect(await refusalsAfter(lease_id + 1)).toEqual(['lease_mismatch']);
+});
+
 test('a confirmation is no heartbeat', async () => {
   const { clock, unchanged, confirm, statusOf } = await restartedWith([hostedOf('web')]);
   await clock.advance(16_000);
