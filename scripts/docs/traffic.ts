@@ -23,7 +23,7 @@ const stateNames: Readonly<Record<TrafficState, string>> = {
 
 const fallbacks = ['', 'first fallback', 'second fallback', 'third fallback'];
 
-/** The table of docs/failures.md. It shows a drain in two rows, because its result depends on the other instances. */
+/** The table of docs/failures-reference.md. It shows a drain in two rows, because its result depends on the other instances. */
 export function trafficTable(): string {
   const rowOf = (name: string, state: TrafficState, hasOthers = false): string[] => [
     name,

@@ -259,7 +259,7 @@ export class ManifestClient {
 
   /**
    * Returns one instance of a service. Instances that are up are returned in turn, or in proportion to their weights.
-   * If no instance is up, it returns the best other instance, so check its `status`. `docs/failures.md` has the order.
+   * If no instance is up, it returns the best other instance, so check its `status`. `docs/failures-reference.md` has the order.
    * With `datacenter: 'nearest'`, the instance is from another region if no local instance is usable.
    * @throws RegistryError `service_not_found`
    */

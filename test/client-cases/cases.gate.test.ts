@@ -12,7 +12,7 @@ import {
 } from './scripted-members.ts';
 
 /**
- * Each test is a rule of docs/failures.md or docs/internals/writing-a-client.md. Rules that take minutes are in
+ * Each test is a rule of docs/failures-reference.md or docs/internals/writing-a-client.md. Rules that take minutes are in
  * `test/simulation/client-hours.ts`.
  */
 

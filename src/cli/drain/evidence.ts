@@ -1,4 +1,4 @@
-/** Says what each kind of evidence proves about a restarted process. docs/restart.md has this table for users. */
+/** Says what each kind of evidence proves about a restarted process. docs/restart-reference.md has this table for users. */
 
 import { type CheckRecord, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { containerHealthy, engineCheckIdOf } from '../../shared/replicated/nodes/engine-check.ts';

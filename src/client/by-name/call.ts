@@ -1,5 +1,5 @@
 /**
- * The rules of a call by name, which docs/calls.md states for users. This file and the balancer do no I/O, so an HTTP
+ * The rules of a call by name, which docs/calls-reference.md states for users. This file and the balancer do no I/O, so an HTTP
  * library needs only a short loop around `BalancedCall`. The Python client has the same rules, and both clients pass
  * `test/client-cases/call-cases.json`.
  */

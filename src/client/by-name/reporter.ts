@@ -1,5 +1,5 @@
 /**
- * Counts attempts while calls fail, and decides when to report them (docs/calls.md). It does no I/O. The Python
+ * Counts attempts while calls fail, and decides when to report them (docs/calls-reference.md). It does no I/O. The Python
  * client has the same rules, and both clients pass `test/client-cases/report-cases.json`.
  */
 

@@ -70,7 +70,7 @@ interface Lease {
 }
 
 /**
- * Slows the lease clock for the leases of one gateway, while their heartbeats may wait in that gateway (docs/failures.md).
+ * Slows the lease clock for the leases of one gateway, while their heartbeats may wait in that gateway (docs/failures-reference.md).
  *
  * The gateway measures its progress with a `Backlog`, as a member does. It remembers the leases whose heartbeats it has received.
  * When it falls behind, it tells the members for how long each lease has been silent by that slow clock, and the members renew

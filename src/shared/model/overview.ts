@@ -31,7 +31,7 @@ export type ProblemKind =
   | 'below_minimum'
   | 'failing_calls';
 
-/** The interfaces that have no instance of a service to return, and why. docs/failures.md explains the names. */
+/** The interfaces that have no instance of a service to return, and why. docs/failures-reference.md explains the names. */
 export interface Unserved {
   /**
    * The affected interfaces, among `dns`, `xds`, `consul` and `mcp`. A name such as `leader.production` means that no

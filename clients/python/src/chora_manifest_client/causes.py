@@ -8,7 +8,7 @@ from .typed_dict import TypedDict
 
 
 class _VerdictBase(TypedDict):
-    #: Such as ``up``, ``degraded`` or ``down``. ``docs/why.md`` has all states, and a later release can add more.
+    #: Such as ``up``, ``degraded`` or ``down``. ``docs/verdicts.md`` has all states, and a later release can add more.
     state: str
     needs_attention: bool
     #: The local instances that are up and do not drain.
@@ -68,7 +68,7 @@ class Judged(TypedDict, total=False):
 
 
 class _ServiceFactBase(TypedDict):
-    #: Such as ``loss``, ``node`` or ``calls``. ``docs/why.md`` has all kinds, and a later release can add more.
+    #: Such as ``loss``, ``node`` or ``calls``. ``docs/verdicts.md`` has all kinds, and a later release can add more.
     kind: str
     #: The instance, the node or the service that the fact is about.
     subject: str

@@ -1,4 +1,4 @@
-/** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls.md). */
+/** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls-reference.md). */
 
 import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';

@@ -32,7 +32,7 @@ export const serviceFactKinds = [
   'advice',
 ] as const;
 
-/** What the registry has recorded, or what callers have reported. docs/why.md explains each. */
+/** What the registry has recorded, or what callers have reported. docs/verdicts.md explains each. */
 export const observations = [
   'crash',
   'check',

@@ -1,6 +1,6 @@
 /**
  * Decides whether anything observes the process of an instance. If nothing does, the instance stays up after its process has
- * ended, and every report calls it "not checked". This never changes a status (docs/why.md).
+ * ended, and every report calls it "not checked". This never changes a status (docs/verdicts.md).
  */
 
 import { type CheckRecord, needsHeartbeats } from '../../replicated/checks/checks.ts';

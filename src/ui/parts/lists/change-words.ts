@@ -3,7 +3,7 @@ import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 
 type Presumption = NonNullable<InstanceRecord['presumed']>;
 
-/** These texts say how the registry treats an `unknown` instance after a restart. docs/failures.md has the rules. */
+/** These texts say how the registry treats an `unknown` instance after a restart. docs/failures-reference.md has the rules. */
 export const presumptionTexts: Readonly<Record<Presumption, string>> = {
   up: 'presumed up',
   warning: 'presumed up with a warning',

@@ -5,7 +5,7 @@ import type { Story } from '../story.ts';
 import { deaths, type Truth } from '../truth.ts';
 import { mostErrors } from './errors-bounded.ts';
 
-/** docs/calls.md states these limits. */
+/** docs/calls-reference.md states these limits. */
 const maxAttempts = 3;
 const maxAttemptsWithUnseen = 10;
 const maxFailedRetries = 10;

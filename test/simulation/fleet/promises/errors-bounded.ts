@@ -1,6 +1,6 @@
 /** A part of promise 6: an instance that answers 500 while its siblings work gets only a bounded number of calls. */
 
-/** docs/calls.md states these limits. */
+/** docs/calls-reference.md states these limits. */
 const errorsBeforePause = 3;
 const firstPauseMs = 1_000;
 const maxPauseMs = 30_000;

@@ -1,4 +1,4 @@
-"""Counts attempts while calls fail, and decides when to report them (docs/calls.md).
+"""Counts attempts while calls fail, and decides when to report them (docs/calls-reference.md).
 
 It does no I/O. The TypeScript client has the same rules, and both clients pass ``test/client-cases/report-cases.json``.
 """

@@ -58,7 +58,7 @@ def _unserved_anywhere(records: Sequence[Record]) -> Optional[Record]:
 
 
 def _unserved(records: Sequence[Record]) -> Optional[Record]:
-    """The interfaces of a real registry that would have no instance to return, by the table in ``docs/failures.md``."""
+    """The interfaces of a real registry that would have no instance to return (``docs/failures-reference.md``)."""
     with_port = [record for record in records if _has_port(record)]
     is_served = {
         "dns": not with_port or any(_health_of(record) != "unhealthy" for record in with_port),

@@ -83,7 +83,7 @@ const failingCalls = fieldsOf<FailingCalls>()({
 const inOneEnvironment = {
   state: z
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
-    .describe('docs/why.md explains the states. A later release can add states.'),
+    .describe('docs/verdicts.md explains the states. A later release can add states.'),
   needs_attention: z.boolean(),
   environment: longEnvironmentName.optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
@@ -143,7 +143,7 @@ export const textParts = z
 export const serviceFacts = z
   .array(
     fieldsOf<ServiceFact>()({
-      kind: z.enum(serviceFactKinds).describe('docs/why.md explains the kinds. A later release can add kinds.'),
+      kind: z.enum(serviceFactKinds).describe('docs/verdicts.md explains the kinds. A later release can add kinds.'),
       subject: z.string().describe('The instance, the node or the service that the fact is about.'),
       at: timestamp.optional().describe('When the fact began or last happened. Absent if that was not recorded.'),
       environment: longEnvironmentName.optional().describe('The environment of the verdict to which it belongs.'),
