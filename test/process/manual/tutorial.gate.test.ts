@@ -24,10 +24,14 @@ const local = (text: string) =>
 /** `kill` returns before the process has ended, so the next call can still get a connection and then lose it. */
 const failuresAfterKill = /got no connection|lost the connection/g;
 
+/** Two instances that register in different seconds get a range of times in the table of `why`. */
+const endOfTimeRange = /–\d\d:\d\d:\d\d/g;
+
 /** The lines of an output, without what differs between runs: numbers, durations, roles, paths and the width of columns. */
 function linesOf(output: string): string[] {
   return output
     .replaceAll(failuresAfterKill, 'FAILED')
+    .replaceAll(endOfTimeRange, '')
     .replaceAll(/\S+\.log\b/g, 'LOG')
     .replaceAll(/\b(leader|follower)\b/g, 'ROLE')
     .replaceAll(/\b\d+m( ?\d+s)?\b/g, '0s')
