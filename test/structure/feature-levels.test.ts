@@ -18,7 +18,6 @@ const ofLogs = ['cli/cluster/join-progress.ts', 'server/config/logger.ts'];
 
 /** Code that depends on one rule needs no place here, because it can ask for a capability. */
 const mayCompare = [
-  'agent/services/further-environments.ts',
   'member/backup/backup-files.ts',
   'member/membership/level-keeper.ts',
   'member/service/writes/writes.ts',

@@ -5,11 +5,8 @@ import { environmentRefusalError } from '../../shared/model/environment-errors.t
 import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { environmentIn, standardEnvironmentIn } from '../../shared/replicated/consul/meta.ts';
-import {
-  displacesPreview,
-  furtherEnvironmentsLevel,
-  refusalOfMove,
-} from '../../shared/replicated/environment-refusals.ts';
+import { displacesPreview, refusalOfMove } from '../../shared/replicated/environment-refusals.ts';
+import { capabilitiesAt, levelFor } from '../../shared/replicated/feature-levels.ts';
 import type { MemberRequest } from '../member-link.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';
@@ -70,11 +67,11 @@ export async function requireNewerMembers(
   sender: Pick<MemberRequest, 'token' | 'signal'>,
 ): Promise<void> {
   const { feature_level } = await members.send<ClusterStatus>({ method: 'GET', path: '/v1/cluster', ...sender });
-  if (feature_level >= furtherEnvironmentsLevel) return;
+  if (capabilitiesAt(feature_level).furtherEnvironments) return;
   slot.endings = slot.endings.filter(({ service }) => !needsNewerMembers(service));
   if (!needsNewerMembers(instance?.service)) return;
   throw new RefusalError(
     503,
-    `The environment of this service needs feature level ${furtherEnvironmentsLevel}, and the cluster has level ${feature_level}. Upgrade all members.`,
+    `The environment of this service needs feature level ${levelFor.furtherEnvironments}, and the cluster has level ${feature_level}. Upgrade all members.`,
   );
 }

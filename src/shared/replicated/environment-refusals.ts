@@ -3,9 +3,6 @@
 import { isFurther, isPreview } from './environment-names.ts';
 import type { InstanceKey } from './queries/catalog-queries.ts';
 
-/** This feature level adds the further environments, such as `staging-qa` and `pr-12-on-staging`. */
-export const furtherEnvironmentsLevel = 14;
-
 /** A service runs in at most this many further environments, and keeps at most as many of their rosters. */
 export const maxFurtherEnvironments = 100;
 
