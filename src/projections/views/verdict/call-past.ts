@@ -60,7 +60,11 @@ export class CallPast {
   /** Returns when the first report of the outage arrived from one of the present callers. */
   *findingBeginning(): Sliced<number> {
     const atInstances = this.periods('instance');
-    const all = [...atInstances, ...this.periods('service')].sort((one, other) => other.atMs - one.atMs);
+    // A caller that restarts after its first report opens no period of an alarm, although all its calls have failed.
+    const unbroken = this.periods('some').filter(
+      ({ calls, failures, lease_id }) => failures === calls && this.#current.some((each) => each.lease_id === lease_id),
+    );
+    const all = [...atInstances, ...this.periods('service'), ...unbroken].sort((one, other) => other.atMs - one.atMs);
     let sinceMs = this.#current.reduce((first, each) => Math.min(first, each.sinceMs), Number.POSITIVE_INFINITY);
     for (const earlier of all) {
       if (slice.isOver()) yield;
