@@ -64,6 +64,12 @@ const since: Readonly<Record<string, Changes>> = {
         when: lacksOnlyEarlierFailures,
       },
       {
+        reason: 'Replaced sentences: a healthy environment is named only above its other facts, which can now be rows.',
+        path: /facts\.environment in [\w-]+$/,
+        when: ({ released, built }) =>
+          built === undefined && factsIn(released).every(({ text }) => text.includes(', it is up: ')),
+      },
+      {
         reason: 'Added: doctor warns about instances that nothing checks, and keeps its exit code.',
         title: /^command doctor/,
         path: /^body\[\+\]$/,

@@ -35,7 +35,11 @@ export function* createTokens(): Generator<Step<Answer>> {
 /** Gives each step the token of a random holder. */
 export function* withRandomTokens(random: SimulatedRandom, steps: Iterable<Step>): Generator<Step> {
   const { admin, writer, node } = tokens;
-  for (const step of steps) yield withToken(random.pick([admin, writer, writer, node, ...Object.values(tokens)]), step);
+  for (const step of steps) {
+    const token = random.pick([admin, writer, writer, node, ...Object.values(tokens)]);
+    // A refused end of a session would leave further sessions, whose list is sorted by their random ids.
+    yield withToken(step.title.endsWith('/session') ? admin : token, step);
+  }
 }
 
 /** The request of an xDS route throws if the member ends the stream. @throws all other errors */
