@@ -6,9 +6,11 @@ import { formatList } from '../../../shared/base/text/formats.ts';
 import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { Explanation, RecordedChange } from '../../../shared/model/causes/explanation.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { togetherMs } from '../../roster/serving-sites.ts';
 import { aboutInstances } from '../facts/scene.ts';
 import { maxNames } from '../verdict/call-texts.ts';
 import type { CallTrail } from './call-trail.ts';
@@ -29,6 +31,8 @@ export interface TableQuery extends Omit<Problem, 'fromMs'> {
   /** The times at which the problem, or a part of it, began. */
   readonly beginnings: readonly number[];
   readonly clusterEvents: readonly ClusterEvent[];
+  /** The earliest event of the service that the explanation has read. */
+  readonly first: RegistryEvent | undefined;
 }
 
 export type ChangeTable = Pick<Explanation, 'changes' | 'more_changes_since'>;
@@ -44,8 +48,9 @@ export async function makeChangeTable(sources: Sources, trail: CallTrail, query:
   if (query.beginnings.length === 0) return {};
   const fromMs = Math.min(...query.beginnings) - shortlyMs;
   const related = await new RelatedChanges(sources, { ...query, fromMs }).read(trail);
-  const ofRelated = await reader.run(combining(related.changes, query));
-  const ofNeighbours = await reader.run(combining(related.ofNeighbours, query));
+  const setUpMs = findEndOfSetup(related.changes, query);
+  const ofRelated = await reader.run(combining(related.changes, query, setUpMs));
+  const ofNeighbours = await reader.run(combining(related.ofNeighbours, query, setUpMs));
   const byRank = (rows: RankedRow[]) => rows.sort((one, other) => one.rank - other.rank).map(({ row }) => row);
   const rows = [...byRank([...ofRelated, ...listClusterRows(query, fromMs)]), ...byRank(ofNeighbours)];
   const changes = rows.slice(0, maxRows).sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
@@ -62,13 +67,30 @@ function rankAt(atMs: number, { beginnings }: TableQuery): number {
   return leads.length > 0 ? Math.min(...leads) : atMs;
 }
 
+/** Whoever reports a failure has not made it. */
+const isRequested = ({ kind }: Change): boolean => kind !== 'crash' && kind !== 'failure' && kind !== 'recovery';
+
+/**
+ * The instances that were added before the first start of a service, or together with it, are its setup and no change.
+ * Returns when that setup ended. It is 0 if nothing else has changed before the problem, since the start is then the trigger.
+ */
+function findEndOfSetup(changes: readonly Change[], { service, beginnings, first }: TableQuery): number {
+  if (first?.type !== 'registered' || first.serviceSize !== 1) return 0;
+  const [endMs, beganMs] = [first.atMs + togetherMs, Math.min(...beginnings)];
+  const isOwn = ({ event }: Change): boolean => event.instance.registration.name === service;
+  const followsSetup = ({ kind, event: { atMs } }: Change): boolean =>
+    atMs > (kind === 'added' ? endMs : first.atMs) && atMs <= beganMs && kind !== 'recovery';
+  return changes.some((each) => followsSetup(each) && (isRequested(each) || !isOwn(each))) ? endMs : 0;
+}
+
 /** Makes one row of the equal changes of each subject. */
-function* combining(changes: readonly Change[], query: TableQuery): Sliced<RankedRow[]> {
+function* combining(changes: readonly Change[], query: TableQuery, setUpMs: number): Sliced<RankedRow[]> {
   const succeeded = new Set(changes.filter((change) => absorbsStop(change, query)).map(({ removal }) => removal));
   const groups = new Map<string, Change[]>();
   for (const change of changes) {
     if (slice.isOver(longStep / 4)) yield;
     if (change.kind === 'stop' && succeeded.has(change.event)) continue;
+    if (change.kind === 'added' && change.event.atMs <= setUpMs) continue;
     const words = change.kind === 'address' ? '' : change.words;
     append(groups, JSON.stringify([nameSubject(change, query), change.kind, words]), change);
   }
@@ -107,9 +129,10 @@ function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
     labels.length > maxLabels ? `${labels.length} ${isOfNodes ? 'nodes' : 'instances'}` : formatList(labels);
   const isShared = (field: 'before' | 'after') => first[field] && group.every((each) => each[field] === first[field]);
   const words = kind === 'address' && !isShared('after') ? 'got new addresses' : first.words;
-  // Whoever reports a failure has not made it.
-  const isRequested = kind !== 'crash' && kind !== 'failure' && kind !== 'recovery';
-  const actors = [...new Set(group.flatMap((change) => (isRequested && change.event.actor) || []))].slice(0, maxNames);
+  const actors = [...new Set(group.flatMap((change) => (isRequested(change) && change.event.actor) || []))].slice(
+    0,
+    maxNames,
+  );
   return {
     at: formatTimestamp(event.atMs),
     ...(last.event.atMs > event.atMs && { until: formatTimestamp(last.event.atMs) }),

@@ -42,6 +42,7 @@ import { earliestMsOf, isCrash, latestMsOf, nameOf } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { summaryOfNodes } from './node-cause.ts';
 import { environmentOf, type Outage } from './outages.ts';
+import type { ServicePast } from './past-rosters.ts';
 import { type Account, answerPresent, type Draft, focusing, toStatements } from './present.ts';
 import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
@@ -190,7 +191,7 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Draft> {
 }
 
 /** Where and when a service had the problem that the table of changes is about. */
-type Problem = Omit<TableQuery, 'service' | 'clusterEvents'>;
+type Problem = Omit<TableQuery, 'service' | 'clusterEvents' | 'first'>;
 
 function locateOutage(outage: Outage | undefined): Problem | undefined {
   if (!outage) return undefined;
@@ -234,7 +235,7 @@ async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Draft): Pr
   const { period: _, history: _history, guesses = [], ...found } = account ?? { ...ofBase, history: [] };
   const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...ofBase.statements];
   const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };
-  return { ...(await addChanges(means, service, locateOutage(outage), draft)), ...(leaders && { leaders }) };
+  return { ...(await addChanges(means, past, locateOutage(outage), draft)), ...(leaders && { leaders }) };
 }
 
 function searchOf({ state: { catalog, copies }, reader }: Means, trail: CallTrail | undefined): DependencySearch {
@@ -295,17 +296,22 @@ async function complete(
     .filter((each) => !environment || each.environment === environment)
     .slice(-3)
     .map(({ at, actor, text }): Fact => ({ kind: 'change', at, service, ...(actor && { actor }), text }));
-  const answer = await addChanges(means, service, problem, { ...draft, facts: [...draft.facts, ...stated] });
+  const answer = await addChanges(means, past, problem, { ...draft, facts: [...draft.facts, ...stated] });
   return { ...answer, ...(leaders.length > 0 && { leaders }) };
 }
 
-async function addChanges(means: Means, service: string, problem: Problem | undefined, draft: Draft): Promise<Draft> {
+async function addChanges(means: Means, past: ServicePast, problem: Problem | undefined, draft: Draft): Promise<Draft> {
   const { state, history, calls, reader } = means;
   const { catalog } = state;
   const trail = new CallTrail({ catalog, calls, history: history.recent }, new Map());
   const table =
     problem &&
-    (await makeChangeTable({ catalog, reader }, trail, { ...problem, service, clusterEvents: state.clusterEvents() }));
+    (await makeChangeTable({ catalog, reader }, trail, {
+      ...problem,
+      service: past.service,
+      first: past.events[0],
+      clusterEvents: state.clusterEvents(),
+    }));
   const earlier = listEarlierChanges(table?.changes ?? [], Math.min(...(problem?.beginnings ?? [])), draft.facts);
   const facts = [...earlier, ...draft.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
   return { ...draft, facts, ...table };

@@ -123,6 +123,19 @@ describe('the table of changes', () => {
     expect((await readRows('tax')).sort()).toEqual(['db: db-3 added', 'tax: tax-production crashed with exit code 7']);
   });
 
+  test('has the first start of a service only if nothing else has changed before the problem', async () => {
+    world.start('db/db-1');
+    world.start('tax/tax-1', { dependencies: ['db'] });
+    world.start('fee/fee-1');
+    world.wait(20);
+    world.start('db/db-2');
+    world.wait(20);
+    world.crash('tax/tax-1');
+    world.crash('fee/fee-1');
+    expect(await readRows('tax')).toEqual(['db: db-2 added', 'tax: tax-1 crashed with exit code 7']);
+    expect(await readRows('fee')).toEqual(['fee: fee-1 added', 'fee: fee-1 crashed with exit code 7']);
+  });
+
   test('ends with an outage that is over', async () => {
     world.crash('shop/shop-1');
     world.wait(90);

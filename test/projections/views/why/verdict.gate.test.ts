@@ -37,7 +37,7 @@ test('lists a drain together with its end', async () => {
   stage.wait(300);
   stage.crash('api');
   const texts = (await stage.why('api')).changes?.map(({ text }) => text);
-  expect(texts).toEqual(['a added', 'a drained', 'a undrained', 'a crashed with exit code 7']);
+  expect(texts).toEqual(['a drained', 'a undrained', 'a crashed with exit code 7']);
 });
 
 test('calls a service up while some of its instances drain, and draining when all do', async () => {
