@@ -102,7 +102,9 @@ function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[
 function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlarm: boolean): FoundFact {
   const { calls, service, catalog } = scene;
   const atMs = beginningOf(calls, failing, 'some');
-  const opening = hasAlarm ? 'Further calls fail' : phrase`Some calls have been failing since ${timeOf(atMs)}`;
+  const opening = hasAlarm
+    ? 'Further calls fail:'
+    : phrase`Some calls have been failing since ${timeOf(atMs)}. Most recently,`;
   // Rare failures hit other instances in each report, so their share includes the calls to the working instances.
   const all = [...failing, ...findWorkingCalls(scene, failing)];
   const labels = called === service ? listOf(labelsOf(catalog, failing)) : '';
@@ -111,7 +113,14 @@ function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlar
       ? describeShare(catalog, all, labels)
       : `${describeShare(catalog, all, nameOfCalled(scene, called, all))}${labels && ` at ${labels}`}`;
   const counts = { ...aboutCalls(failing), calls: sumOf(all, 'calls') };
-  return { kind: 'calls', seen: 'some_calls', subject: service, atMs, ...phrase`${opening}: ${share}.`, ...counts };
+  return {
+    kind: 'calls',
+    seen: 'some_calls',
+    subject: service,
+    atMs,
+    ...phrase`${opening} ${share}.`,
+    ...counts,
+  };
 }
 
 /** A silent instance that still accepts connections hangs, while one on a dead host accepts none. */

@@ -29,9 +29,10 @@ export function* findingRelease(
   const { atMs, instance } = latest.event;
   const { version } = instance.registration;
   const versions = yield* sortingVersions(scene, calls);
-  const isRunning =
-    versions.listed.has(version) ||
-    others.some(({ losses = [] }) => losses.some((loss) => loss.instance.registration.version === version));
+  // After a rollback, the version stays only beside its own failures.
+  const lost = others.flatMap(({ losses = [] }) => losses.map((loss) => loss.instance.registration.version));
+  const failed = versions.failing.size > 0 ? [...versions.failing.values()] : lost;
+  const isRunning = versions.listed.has(version) || failed.includes(version);
   const times = others.flatMap(({ atMs, losses = [] }) => [atMs, ...losses.map(({ event }) => event?.atMs)]);
   const steady = scene.verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
   const isRecent = [nowMs, ...times, ...steady].some((ms = 0) => atMs <= ms && ms <= atMs + shortlyMs);

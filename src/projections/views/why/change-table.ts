@@ -98,7 +98,9 @@ function* combining(changes: readonly Change[], query: TableQuery, setUpMs: numb
   for (const group of groups.values()) {
     if (slice.isOver(group.length)) yield;
     const rank = group.reduce((least, { event }) => Math.min(least, rankAt(event.atMs, query)), Infinity);
-    rows.push({ row: toRow(group, query), rank });
+    const row = toRow(group, query);
+    // Other services gain instances all the time, which must not displace a release or a stop.
+    rows.push({ row, rank: row.kind === 'added' && row.service !== query.service ? rank + shortlyMs : rank });
   }
   return rows;
 }

@@ -9,12 +9,14 @@
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { joinPhrases, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
+import { currentMs, isRepeated } from '../../../shared/model/causes/call-reports.ts';
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { namedEnvironmentOf, type Verdict, verdictIn } from '../../../shared/model/verdict.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { History } from '../../history/history.ts';
@@ -180,10 +182,10 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Draft> {
     lasts,
     hasPastCalls,
   };
-  const problem =
-    locateCurrentProblem(verdict, facts, nowMs, lasts || isOfLoop ? outage : undefined) ?? locateOutage(outage);
-  return complete(means, inquiry, investigation, problem, {
-    ...answerPresent(present, account),
+  const current = locateCurrentProblem(verdict, facts, nowMs, lasts || isOfLoop ? outage : undefined);
+  const ended = current ? undefined : locateFailedCalls(calls, inquiry, outage);
+  return complete(means, inquiry, investigation, current ?? ended ?? locateOutage(outage), {
+    ...answerPresent(present, { ...account, history: [...account.history, ended?.sentence] }),
     facts: [...account.facts, ...pastCalls.map(({ at, text }): Fact => ({ kind: 'effect', service, at, text }))],
     verdict,
     ...(facts.length > 0 && { current_facts: facts.map(toServiceFact) }),
@@ -198,6 +200,26 @@ function locateOutage(outage: Outage | undefined): Problem | undefined {
   const { loss, begin, end } = outage;
   const beginnings = [latestMsOf(loss), begin?.atMs ?? Number.NaN].filter(Number.isFinite);
   return { environment: environmentOf(loss.instance), callers: [], beginnings, untilMs: end?.atMs ?? Infinity };
+}
+
+/** Finds the alarm of failing calls at the time of the question, or else the latest one, unless the outage covers it. */
+function locateFailedCalls(calls: CallEvidence | undefined, { service, environment, atMs }: Inquiry, outage?: Outage) {
+  const outageEndMs = locateOutage(outage)?.untilMs ?? 0;
+  const period = calls?.callReports.periodsOf(service, 'service').findLast((each) => {
+    const isAsked = environment ? (each.calledIn || assumedEnvironment) === environment : !isPreview(each.calledIn);
+    const isInTime = atMs === undefined || (each.sinceMs - currentMs <= atMs && atMs <= each.atMs + currentMs);
+    return isAsked && isInTime && isRepeated(each) && each.sinceMs > outageEndMs;
+  });
+  if (!period) return undefined;
+  const { caller, calledIn, sinceMs, atMs: untilMs } = period;
+  const sentence = phrase`${caller.name} reported failing calls to ${service} from ${timeOf(sinceMs)} to ${timeOf(untilMs)}.`;
+  return {
+    environment: (calledIn || undefined) as Environment | undefined,
+    callers: [caller.name],
+    beginnings: [sinceMs],
+    untilMs,
+    sentence,
+  };
 }
 
 /** @param outage is given only if it is part of the current problem */
@@ -268,7 +290,9 @@ async function explainPast(means: Means, inquiry: Inquiry): Promise<Draft> {
   const { catalog } = state;
   const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, inquiry.environment));
   const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
+  const ofCalls = outage ? undefined : locateFailedCalls(means.calls, inquiry);
   const statements = toStatements('history', [
+    ofCalls?.sentence,
     period && phrase`${inquiry.service} ${period}`,
     ...history,
     ...guesses,
@@ -277,7 +301,7 @@ async function explainPast(means: Means, inquiry: Inquiry): Promise<Draft> {
   ]);
   // Without an outage, the table has the changes that came shortly before the time of the question.
   const { atMs = 0, environment } = inquiry;
-  const problem = locateOutage(outage) ?? { environment, callers: [], beginnings: [atMs], untilMs: atMs };
+  const problem = locateOutage(outage) ?? ofCalls ?? { environment, callers: [], beginnings: [atMs], untilMs: atMs };
   return complete(means, inquiry, investigation, problem, { ...found, statements });
 }
 

@@ -34,7 +34,7 @@ export interface Problem {
 
 export class RelatedChanges {
   readonly changes: Change[] = [];
-  /** The registrations of other services on the nodes and at the addresses of the service. */
+  /** The registrations of the services that depend on this one, or that share its nodes or its addresses. */
   readonly ofNeighbours: Change[] = [];
   /** This becomes false when the walk for one of the related services ends at a limit. */
   isComplete = true;
@@ -121,7 +121,9 @@ export class RelatedChanges {
     for (const event of events) {
       if (slice.isOver(longStep / 4)) yield;
       const { name } = event.instance.registration;
-      if (!known.has(name) && this.#isOnOwnHost(event.instance)) append(byService, name, event);
+      const isNear =
+        this.#isOnOwnHost(event.instance) || dependenciesOf(event.instance).includes(this.#problem.service);
+      if (isNear && !known.has(name)) append(byService, name, event);
     }
     for (const [name, own] of byService) {
       const { changes } = yield* this.#examining(name, own);

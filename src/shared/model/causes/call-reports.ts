@@ -127,7 +127,7 @@ export function isSameLink(one: Link, other: Link): boolean {
   );
 }
 
-export function isRepeated({ atMs, sinceMs }: StoredCallReport): boolean {
+export function isRepeated({ atMs, sinceMs }: Pick<StoredCallReport, 'atMs' | 'sinceMs'>): boolean {
   return atMs - sinceMs >= reportEveryMs / 2;
 }
 

@@ -19,13 +19,13 @@ interface WhyProps {
 
 /** Shows the current facts about a service and its recent outage, as `chora-manifest why` does. */
 export function Why({ explanation, hasProblem }: WhyProps) {
-  const { began_at, ended_at, cause, verdict, current_facts, affected, summary, statements } = explanation;
+  const { began_at, ended_at, cause, verdict, current_facts, affected, summary, statements, changes } = explanation;
   // The page shows the verdict and the advice in other places. A member of an earlier release sends only the summary.
   const lines = statements?.filter(({ kind }) => kind !== 'verdict' && kind !== 'advice') ?? [{ text: summary }];
   // An outage has no start if it began before the history.
   const lasts = hasProblem || Boolean(!ended_at && (began_at || cause));
   const isRecent = ended_at !== undefined && secondsSince(ended_at) < recentSeconds;
-  if (lines.length === 0 || !(lasts || isRecent || current_facts)) return null;
+  if (lines.length === 0 || !(lasts || isRecent || current_facts || (changes && !ended_at))) return null;
   const isBad = verdict && shownVerdict(verdict).colour === 'bad';
   return (
     <section class={`why links ${lasts ? 'lasting' : ''} ${isBad ? 'severe' : ''}`}>

@@ -68,6 +68,7 @@ describe('the table of changes', () => {
     [['shop: shop-1 deployed with version 2.0.0'], () => world.start('shop/shop-1', { version: '2.0.0' })],
     [['cache: cache-1 crashed with exit code 7'], () => world.crash('cache/cache-1')],
     [['billing: b-1 added'], () => world.start('billing/b-1', { host: '10.0.1.1' })],
+    [['billing: b-1 added'], () => world.start('billing/b-1', { host: '10.0.9.9', dependencies: ['pay'] })],
     [[], () => world.start('billing/b-1', { host: '10.0.9.9' })],
     [[], () => [world.drain('cache/cache-1'), world.wait(700)]],
   ])('has the rows %j before failing calls', async (rows, change) => {
@@ -145,6 +146,28 @@ describe('the table of changes', () => {
     expect(await readRows('shop')).toEqual(['shop: shop-1 crashed with exit code 7', 'shop: shop-1 restarted']);
   });
 
+  test('stays when the failing calls have ended, and is the same for a time during them', async () => {
+    world.stop('cache/cache-1', 'stopped by SIGTERM');
+    const first = world.call(payFails, 3);
+    world.wait(300);
+    world.start('cache/cache-4');
+    for (const at of [undefined, first]) {
+      const { changes, summary, verdict } = await whyOf(world, 'pay', undefined, at);
+      expect(verdict?.needs_attention).toBeFalsy();
+      expect(changes).toMatchObject([{ subject: 'cache', text: 'cache-1 stopped' }]);
+      expect(summary).toContain(`shop reported failing calls to pay from ${first.slice(0, 19)}Z to `);
+    }
+  });
+
+  test('keeps a release if ten dependencies gain an instance after it', async () => {
+    const dependencies = [...'abcdefghij'].map((letter) => `lib-${letter}`);
+    world.start('pay/pay-1', { host: '10.0.1.1', version: '2.0.0', dependencies });
+    world.wait(3);
+    for (const name of dependencies) world.start(`${name}/${name}-1`);
+    world.call(payFails);
+    expect(await readRows()).toContain('pay: pay-1 deployed with version 2.0.0');
+  });
+
   test('keeps the ten rows that came last before the problem, and says where the others are', async () => {
     const first = world.now;
     for (let n = 1; n <= 12; n++) {
@@ -182,6 +205,19 @@ describe('a dependency that is down', () => {
     expect(likely_causes).toBeUndefined();
     expect(summary).toContain(`cache went down at ${crashed}Z, and pay began to fail at ${began_at.slice(0, 19)}Z.`);
   });
+});
+
+test('a release that was rolled back is no fact beside a failure of the earlier version', async () => {
+  world.start('tax/tax-1', { version: '1.0.0' });
+  world.wait(3_700);
+  for (const version of ['2.0.0', '1.0.0']) {
+    world.stop('tax/tax-1', 'stopped by SIGTERM');
+    world.start('tax/tax-1', { version });
+    world.wait(5);
+    world.crash('tax/tax-1');
+    if (version === '2.0.0') world.start('tax/tax-1', { version });
+  }
+  expect((await whyOf(world, 'tax')).summary).not.toContain('2.0.0');
 });
 
 test('the problem of a service that is up comes before its verdict', async () => {
