@@ -1,5 +1,5 @@
 import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
-import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { BlockDecoder, BlockEncoder } from '../../state/instance-encoding/instance-blocks.ts';
 import { lineOf, parseInstanceLine } from '../../state/instance-encoding/instance-lines.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
@@ -80,18 +80,10 @@ function decodeBlock(lines: readonly string[], isOther: (line: string) => boolea
       if (previousLine !== null) decoder.skip(previousLine);
       continue;
     }
-    const [type, , , kind, serviceSize, actor, reason] = values.slice(at, at + valuesPerEvent) as unknown as Own;
+    const own = values.slice(at, at + valuesPerEvent) as unknown as Own;
     const instance = decoder.read(line);
-    events.push({
-      type,
-      revision,
-      atMs,
-      instance,
-      previous: previousLine !== null ? decoder.read(previousLine) : kind === 'same' ? instance : null,
-      serviceSize: serviceSize ?? undefined,
-      actor: actor ?? undefined,
-      reason: reason ?? undefined,
-    });
+    const previous = previousLine !== null ? decoder.read(previousLine) : own[3] === 'same' ? instance : null;
+    events.push(toEvent(own, instance, previous, revision, atMs));
   }
   return events;
 }
@@ -134,20 +126,18 @@ function decodeKept(text: string, names: readonly string[]): readonly RegistryEv
       while (at < lines.length - 1 && lines[at]?.[1] !== '"');
       continue;
     }
-    const [type, revision, atMs, kind, serviceSize, actor, reason] = JSON.parse(lines[at++] ?? '') as Own;
+    const own = JSON.parse(lines[at++] ?? '') as Own;
+    const [, revision, atMs, kind] = own;
     const instance = parseInstanceLine(lines[at++] ?? '');
     const known = kind === 'compact' ? instance.registration : undefined;
     const previous = kind === 'none' ? null : kind === 'same' ? instance : parseInstanceLine(lines[at++] ?? '', known);
-    events.push({
-      type,
-      revision,
-      atMs,
-      instance,
-      previous,
-      serviceSize: serviceSize ?? undefined,
-      actor: actor ?? undefined,
-      reason,
-    });
+    events.push(toEvent(own, instance, previous, revision, atMs));
   }
   return events;
+}
+
+/** JSON has `null` in place of an absent value. */
+function toEvent(own: Own, instance: Instance, previous: Instance | null, revision: number, atMs: number) {
+  const [serviceSize, actor, reason] = [own[4] ?? undefined, own[5] ?? undefined, own[6] ?? undefined];
+  return { type: own[0], revision, atMs, instance, previous, serviceSize, actor, reason };
 }

@@ -122,7 +122,7 @@ export class History {
   }
 
   /** The older events, for a reader that limits its own work. It is `undefined` if the member stores no history. */
-  get archive(): Pick<EventArchive, 'startRevision' | 'startMs' | 'index' | 'pageOf' | 'around'> | undefined {
+  get archive(): Readonly<Pick<EventArchive, 'startRevision' | 'startMs' | 'index' | 'pageOf' | 'around'>> | undefined {
     return this.#archive;
   }
 
@@ -242,13 +242,8 @@ export class History {
     // large responses to this client.
     requester.check?.();
     const before = Math.min(query.before ?? begins_after + 1, begins_after + 1);
-    const older = await searchArchive(
-      this.#archive,
-      { ...query, before },
-      Date.parse(begins_at),
-      this.#scheduler,
-      requester,
-    );
+    const from = { before, searchedMs: Date.parse(begins_at) };
+    const older = await searchArchive(this.#archive, query, from, this.#scheduler, requester);
     return { ...read, page: { ...read.page, ...older } };
   }
 

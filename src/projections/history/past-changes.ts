@@ -137,11 +137,8 @@ function* counting(
   for (const event of events) {
     if (slice.isOver()) yield;
     const number = Math.floor(Math.min(toMs, Math.max(fromMs, event.atMs)) / 1_000 / interval_seconds);
-    let counts = intervals.get(number);
-    if (!counts) {
-      counts = { changes: 0, failures: 0 };
-      intervals.set(number, counts);
-    }
+    const counts = intervals.get(number) ?? { changes: 0, failures: 0 };
+    if (counts.changes === 0) intervals.set(number, counts);
     counts.changes++;
     if (!isFailure(event)) continue;
     if (event.type !== 'expired') unhealthy.add(eventHeaderOf(event).instance.leaseId);

@@ -9,6 +9,7 @@ import { isPartOfNode } from '../../shared/replicated/consul/compat.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import { agentCheckId, nodeNameOf, silentSince } from '../../shared/replicated/nodes/nodes.ts';
+import type { InstanceObservation } from './observations.ts';
 
 const maxOutputCharacters = 120;
 
@@ -27,13 +28,7 @@ export function failureOfInstance(instance: Instance): Failure {
   };
 }
 
-export function namesOf({
-  id,
-  label = id,
-}: {
-  id: string;
-  label?: string | undefined;
-}): Pick<Failure, 'instance' | 'label'> {
+export function namesOf({ id, label = id }: Pick<InstanceObservation, 'id' | 'label'>) {
   return label === id ? { instance: id } : { instance: id, label };
 }
 

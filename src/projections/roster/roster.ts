@@ -129,6 +129,10 @@ export class Roster {
     return mix(digest, this.#seriesDigest) >> 1;
   }
 
+  isStarting(id: string): boolean {
+    return (this.vacancies.get(id) ?? this.starters.get(id))?.of.fate === 'starting';
+  }
+
   /** Adds a vacancy, or replaces the one of the same instance. */
   open(vacancy: Vacancy): void {
     const { of, kind } = vacancy;

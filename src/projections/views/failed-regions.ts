@@ -9,7 +9,7 @@ import { instanceOf } from '../../state/registry/catalog/packed-registration.ts'
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
-import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
+import { findingFailuresBeforeRestart } from './service-past.ts';
 
 const maxRegions = 10;
 
@@ -24,8 +24,6 @@ const minServices = 3;
  * regions.
  */
 const greatestShareOfOthers = 1 / 2;
-
-type FailureKind = 'unhealthy' | 'expired';
 
 interface Failures {
   unhealthy: number;
@@ -50,7 +48,7 @@ export class FailedRegions {
   /** @param expired the expiries of the service's instances that were not replaced */
   *add(service: ListedService | undefined, expired: readonly RegistryEvent[]): Sliced<void> {
     let recorded: ReadonlyMap<number, number> | undefined;
-    const failed = new Map<Instance, FailureKind>(expired.map(({ instance }) => [instance, 'expired']));
+    const failed = new Map<Instance, 'unhealthy' | 'expired'>(expired.map(({ instance }) => [instance, 'expired']));
     for (const row of service?.counts.unhealthy ? service.headers() : []) {
       if (slice.isOver()) yield;
       if (row.status === 'unhealthy') failed.set(instanceOf(row), 'unhealthy');
@@ -58,20 +56,16 @@ export class FailedRegions {
     for (const [instance, kind] of failed) {
       if (slice.isOver()) yield;
       const { name, source, metadata } = instance.registration;
-      if (metadata.region === undefined || isPreview(metadata.environment)) continue;
+      const { region, environment } = metadata;
+      if (region === undefined || isPreview(environment)) continue;
       // Only the history knows when the instance of a source failed.
       if (source !== undefined) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
-      const failures = this.#failuresIn(metadata.region);
+      const failures = this.#failures.get(region) ?? { unhealthy: 0, expired: 0, services: new Set(), timesMs: [] };
+      this.#failures.set(region, failures);
       failures[kind]++;
       failures.services.add(name);
       failures.timesMs.push((source !== undefined && recorded?.get(instance.leaseId)) || unhealthySince(instance));
     }
-  }
-
-  #failuresIn(region: string): Failures {
-    const failures = this.#failures.get(region) ?? { unhealthy: 0, expired: 0, services: new Set(), timesMs: [] };
-    this.#failures.set(region, failures);
-    return failures;
   }
 
   /** Returns the failed regions. The region with the most failed instances comes first. */

@@ -30,12 +30,15 @@ import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import { countingPreviews } from './previews.ts';
 import type { CallFinding } from './verdict/calls.ts';
+import type { Records } from './verdict/index.ts';
+import { mayLackChecks } from './verdict/not-checked.ts';
 import { rosterIn } from './verdict/shortage.ts';
+import { tallying } from './verdict/tally.ts';
 
 const maxNotes = 10;
 
 type Lists = 'drained_instances' | 'minimum_notes' | 'service_notes' | 'vanished_services';
-type Fields = Lists | `${Lists}_total` | 'instances_lost' | 'previews_total';
+type Fields = Lists | `${Lists}_total` | 'instances_lost' | 'previews_total' | 'not_checked';
 
 /** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
 const severalFailures = 3;
@@ -60,33 +63,26 @@ export class Mentions {
   readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
   readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
   readonly #facts: Facts;
+  readonly #records: Records;
   #lost = 0;
 
-  constructor(facts: Facts) {
+  constructor(records: Records, facts: Facts) {
+    this.#records = records;
     this.#facts = facts;
   }
 
   /** @param findings what callers have reported about the service, and what it has reported itself */
-  *adding(
-    service: string,
-    listed: ListedService | undefined,
-    whole: Verdict,
-    rosters: readonly Roster[],
-    findings: readonly CallFinding[],
-  ): Sliced<void> {
+  *adding(service: string, whole: Verdict, findings: readonly CallFinding[]): Sliced<void> {
+    const [listed, rosters] = [this.#records.catalog.service(service), this.#records.rosters.of(service)];
     const spellings = listed?.clashingSpellings();
     if (spellings) this.#clashes.take({ service, text: clashText(service, spellings) });
     if (listed) yield* this.#addingDrains(listed);
     if (listed) yield* this.#addingMinimums(listed, whole, rosters);
-    yield* this.#addingNotes(service, whole, rosters, findings);
+    yield* this.#addingNotes(service, whole, findings);
   }
 
-  *#addingNotes(
-    service: string,
-    whole: Verdict,
-    rosters: readonly Roster[],
-    findings: readonly CallFinding[],
-  ): Sliced<void> {
+  *#addingNotes(service: string, whole: Verdict, findings: readonly CallFinding[]): Sliced<void> {
+    const rosters = this.#records.rosters.of(service);
     for (const verdict of verdictsOutsidePreviews(whole)) {
       const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
       const isMissed = vanished || (needs_attention && serving === 0);
@@ -133,11 +129,8 @@ export class Mentions {
     const ofQuota = previews.note ? [previews.note] : [];
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
-    const service_notes = [
-      ...ofQuota,
-      ...this.#clashes.items,
-      ...(yield* describingEach(this.#notes.items, this.#facts)),
-    ]
+    const noted = yield* describingEach(this.#notes.items, this.#facts);
+    const service_notes = [...ofQuota, ...this.#clashes.items, ...noted]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
     const service_notes_total = ofQuota.length + this.#notes.total + this.#clashes.total;
@@ -149,15 +142,14 @@ export class Mentions {
       ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
       ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),
       ...(service_notes_total > 0 && { service_notes, service_notes_total }),
+      ...(yield* findingNotCheckedServices(catalog)),
     };
   }
 }
 
 /** Drains have lines of their own, so a loss counts only if something else has contributed to it. */
-function isNotable(
-  { serving, served_before = 0, starting, failure, vacancies = [] }: EnvironmentVerdict,
-  roster?: Roster,
-): boolean {
+function isNotable(verdict: EnvironmentVerdict, roster?: Roster): boolean {
+  const { serving, served_before = 0, starting, failure, vacancies = [] } = verdict;
   const failures = roster?.failureSeries.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
   const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
   const isFinishedJob = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
@@ -179,4 +171,19 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
     notes.push({ service, ...(environment && { environment }), ...words });
   }
   return notes;
+}
+
+/** Counts for the overview the serving instances that nothing checks. */
+function* findingNotCheckedServices(catalog: ReadonlyCatalog): Sliced<Pick<Overview, 'not_checked'>> {
+  const services = new TopN<string>(maxNotes, (one, other) => one < other);
+  let instances = 0;
+  for (const service of catalog.allServices()) {
+    if (slice.isOver()) yield;
+    if (![...service.profiles()].some(mayLackChecks)) continue;
+    const before = instances;
+    for (const [environment, { notChecked }] of yield* tallying(service))
+      if (!isPreview(environment)) instances += notChecked;
+    if (instances > before) services.take(service.name);
+  }
+  return instances > 0 ? { not_checked: { instances, services: services.items, services_total: services.total } } : {};
 }

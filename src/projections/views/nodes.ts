@@ -29,6 +29,9 @@ const maxNodeProblems = 10;
 /** A refused agent keeps asking, so a conflict is over when no member has refused it for this long. */
 const conflictMs = 120_000;
 
+/** A list of the overview with the number of all its items. */
+type Listed<Field extends 'node_problems' | 'drained_nodes'> = Pick<Overview, Field | `${Field}_total`>;
+
 /** Returns the instance that stands for the node of an instance. */
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
@@ -36,9 +39,7 @@ export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Insta
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
-export function worstNodeProblems(
-  problems: readonly NodeProblem[],
-): Pick<Overview, 'node_problems' | 'node_problems_total'> {
+export function worstNodeProblems(problems: readonly NodeProblem[]): Listed<'node_problems'> {
   const worst = new TopN<NodeProblem>(
     maxNodeProblems,
     (one, other) => one.services > other.services || (one.services === other.services && one.node < other.node),
@@ -98,11 +99,8 @@ function findOwnFailure(node: Instance, { refusals, nowMs }: Records): Trouble |
 function findRefusal(node: Instance): Trouble | undefined {
   const refused = refusedServicesOf(node.registration);
   if (refused.length === 0 || silentSince(node) !== undefined) return undefined;
-  return {
-    kind: 'refused',
-    refusal: refusalText(refused),
-    sinceMs: Math.min(...refused.map(({ since_ms }) => since_ms)),
-  };
+  const sinceMs = Math.min(...refused.map(({ since_ms }) => since_ms));
+  return { kind: 'refused', refusal: refusalText(refused), sinceMs };
 }
 
 /** Returns a sentence on the nodes whose agents cannot register a service, if there are any. */
@@ -145,10 +143,7 @@ function drainedMsOf({ maintenance }: Instance): number {
 }
 
 /** Returns the overview's fields on drained nodes. A drain needs no attention, but a forgotten one must be seen. */
-export function* findingDrainedNodes(
-  catalog: ReadonlyCatalog,
-  nowMs: number,
-): Sliced<Pick<Overview, 'drained_nodes' | 'drained_nodes_total'>> {
+export function* findingDrainedNodes(catalog: ReadonlyCatalog, nowMs: number): Sliced<Listed<'drained_nodes'>> {
   const oldest = new TopN<Instance>(
     maxNodeProblems,
     (one, other) => (drainedMsOf(one) - drainedMsOf(other) || one.revision - other.revision) < 0,

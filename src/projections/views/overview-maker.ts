@@ -1,4 +1,5 @@
-import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { groupBy } from '../../shared/base/groups.ts';
+import { finding, longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import { leadingNames, TopN } from '../../shared/base/top-n.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../../shared/model/overview.ts';
 import {
@@ -22,17 +23,21 @@ import { deadline } from '../../state/registry/leases.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
-import { countsOfEnvironments } from './environments.ts';
 import { Facts, toServiceFact } from './facts/index.ts';
 import { FailedRegions } from './failed-regions.ts';
-import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
-import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
-import { findingNotCheckedServices } from './not-checked-services.ts';
-import { findingLastUpChange, findingUpHistory, lastEventOf, removalOf } from './service-past.ts';
+import { findingFailuresBeforeRestart, findingUpHistory, lastEventOf, removalOf, upChangeOf } from './service-past.ts';
 import { type Records, type VerdictContext, Verdicts } from './verdict/index.ts';
-import { beyondPreviews, distinctIn, examinedMissing, isOutsideProduction, maxMissing } from './verdict/needs.ts';
+import type { LostDependents } from './verdict/needs.ts';
+import {
+  beyondPreviews,
+  distinctIn,
+  examinedMissing,
+  inReportOrder,
+  isOutsideProduction,
+  maxMissing,
+} from './verdict/needs.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
@@ -113,7 +118,6 @@ export function* makingOverview(
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const silences = yield* facts.hosts.listingSilences();
   const mentioned = yield* mentions.describing(now.wallMs, catalog);
-  const notChecked = yield* findingNotCheckedServices(catalog);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   // The worst problems are judged again if the state has changed meanwhile, so that their details fit their counts.
@@ -144,7 +148,6 @@ export function* makingOverview(
     failed_regions,
     ...(silences.length > 0 && { silences }),
     ...mentioned,
-    ...notChecked,
     ...nodes,
     ...drained,
     problems,
@@ -180,26 +183,19 @@ function* examiningServices(sources: Sources, doubtful: readonly string[]) {
   const reported = yield* verdicts.findingCalls();
   const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
   const summaries: ProblemSummary[] = [];
-  const [regions, mentions] = [new FailedRegions(history), new Mentions(facts)];
+  const [regions, mentions] = [new FailedRegions(history), new Mentions(sources, facts)];
   let missing = 0;
   const unhealthy = Array.from(catalog.unhealthy, ({ name }) => name);
-  const groups = [
-    examinedMissing(catalog),
-    unhealthy,
-    rosters.notableServices(),
-    lost.keys(),
-    doubtful,
-    reported.keys(),
-  ];
-  for (const service of distinctIn(groups)) {
+  const failed = [unhealthy, rosters.notableServices(), lost.keys()];
+  for (const service of distinctIn([examinedMissing(catalog), ...failed, doubtful, reported.keys()])) {
     if (slice.isOver(rosters.of(service).some(({ isAtRest }) => !isAtRest) ? longStep : 1)) yield;
     const verdict = yield* verdicts.judging(service);
     const findings = reported.get(service) ?? [];
-    yield* mentions.adding(service, catalog.service(service), verdict, rosters.of(service), findings);
+    yield* mentions.adding(service, verdict, findings);
     if (!verdict.needs_attention) continue;
     const failures = recentFailuresIn(rosters.of(service));
     const hasCause = findings.some(({ role }) => role === 'suffers') || hasLostDependency(sources, service);
-    const candidate = candidateOf(sources, service, verdict, failures, hasCause);
+    const candidate = candidateOf(sources, service, verdict, { failures, hasCause });
     const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
     yield* regions.add(catalog.service(service), removals);
     worst.take(candidate);
@@ -213,7 +209,7 @@ function* judgingAgain(sources: Sources, candidates: readonly Candidate[]): Slic
   const found: Candidate[] = [];
   for (const { summary, failures, hasCause } of candidates) {
     const verdict = yield* sources.verdicts.judging(summary.service);
-    if (verdict.needs_attention) found.push(candidateOf(sources, summary.service, verdict, failures, hasCause));
+    if (verdict.needs_attention) found.push(candidateOf(sources, summary.service, verdict, { failures, hasCause }));
   }
   return found.sort((one, other) => (isWorse(one, other) ? -1 : 1));
 }
@@ -256,14 +252,11 @@ function isOut({ state }: EnvironmentVerdict): boolean {
   return state === 'down' || state === 'missing' || state === 'failed_over';
 }
 
+type KnownFailures = Pick<Candidate, 'failures' | 'hasCause'>;
+
 /** Describes the problem of a service whose verdict needs attention. The instances of previews are no part of it. */
-function candidateOf(
-  sources: Sources,
-  service: string,
-  whole: Verdict,
-  failures: RecentFailures,
-  hasCause: boolean,
-): Candidate {
+function candidateOf(sources: Sources, service: string, whole: Verdict, known: KnownFailures): Candidate {
+  const { failures, hasCause } = known;
   const { catalog } = sources;
   const verdict = withoutPreviews(whole);
   const listed = beyondPreviews(catalog.service(service));
@@ -274,7 +267,7 @@ function candidateOf(
     verdict.environment === 'production' &&
     (isOut(verdict) || verdict.region !== undefined) &&
     verdict.state !== 'draining';
-  const environments = countsOfEnvironments(listed, expired, listed !== undefined && isOutInProduction);
+  const environments = countByEnvironment(listed, failures, listed !== undefined && isOutInProduction);
   const isCalled = listed !== undefined && !all.every(isOut);
   const isDown = isCalled && isOutInProduction;
   const unserved = unservedOf(all);
@@ -308,6 +301,19 @@ function candidateOf(
   return { summary, canBeCalled: isCalled && !isDown, downIn, sparesProduction, failures, hasCause, isUnheardOf };
 }
 
+/** Counts the instances in each environment in which a service runs, has lost instances or is needed, except in previews. */
+function countByEnvironment(service: ListedService | undefined, failures: RecentFailures, lacksProduction: boolean) {
+  const lost = groupBy(failures.expired, ({ of }) => of.environment);
+  const present = new Set([...(service?.environments.filter((each) => !isPreview(each)) ?? []), ...lost.keys()]);
+  if (lacksProduction) present.add('production');
+  return inReportOrder([...present].filter((each) => each !== undefined)).map((environment) => ({
+    environment,
+    instances: service?.sizeIn(environment) ?? 0,
+    instances_up: service?.countsIn(environment).up ?? 0,
+    instances_expired: lost.get(environment)?.length ?? 0,
+  }));
+}
+
 function unservedOf(verdicts: readonly EnvironmentVerdict[]): Unserved | undefined {
   const all = verdicts.flatMap(({ unserved }) => unserved ?? []);
   if (all.length < 2) return all[0];
@@ -321,11 +327,7 @@ function kindOfUnlisted({ state }: Verdict, failures: RecentFailures, isNeeded: 
   return isNeeded ? 'missing' : hasLost(failures) ? 'expired' : 'down';
 }
 
-function kindOf(
-  service: ListedService,
-  verdicts: readonly EnvironmentVerdict[],
-  failures: RecentFailures,
-): ProblemKind {
+function kindOf(service: ListedService, verdicts: readonly Verdict[], failures: RecentFailures): ProblemKind {
   const { flapping } = failures;
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
   const flappingNow = [...flapping].filter((id) => {
@@ -338,11 +340,8 @@ function kindOf(
   if (flapping.size > 0) return 'flapping';
   if (hasFailed) return 'unhealthy';
   if (verdicts[0]?.state === 'failing_calls') return 'failing_calls';
-  return verdicts.every(
-    (each) => !each.needs_attention || ['below_minimum', 'restart_overdue', 'failing_calls'].includes(each.state),
-  )
-    ? 'below_minimum'
-    : 'unserved';
+  const serving = ['below_minimum', 'restart_overdue', 'failing_calls'];
+  return verdicts.every((each) => !each.needs_attention || serving.includes(each.state)) ? 'below_minimum' : 'unserved';
 }
 
 /** Returns whether any instance has expired that is not part of a crash loop with changing ids. */
@@ -401,10 +400,11 @@ function* addingDetails({ catalog, history, facts }: Sources, captured: Captured
   const { service, kind, verdict } = summary;
   const unhealthy = yield* summarizingUnhealthy(history, captured, now);
   const up_history = yield* findingUpHistory(service, history, now, downIn ? 0 : servingOf(verdict), downIn);
+  const changesUp = (event: RegistryEvent) => event.revision <= now.revision && upChangeOf(event, downIn) !== 0;
   let change: RegistryEvent | undefined;
   if (kind === 'unserved' || kind === 'below_minimum') change = lastEventOf(service, history);
   else if (!canBeCalled && kind !== 'flapping')
-    change = (yield* findingLastUpChange(service, history, now.revision, downIn)) ?? last;
+    change = (yield* finding(history.ofService(service), changesUp)) ?? last;
   const calls = kind === 'failing_calls' ? verdict.failing_calls : undefined;
   const affected: Partial<Record<ProblemKind, readonly string[]>> = {
     expired: failures.expired.flatMap(({ of }) => (of.fate === 'expected' ? [] : of.id)),

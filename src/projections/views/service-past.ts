@@ -1,15 +1,18 @@
-/** What the history adds to a problem of the overview: how the number of serving instances has changed. */
+/** Reads the recent past of a service from the events in memory. */
 
+import { atMost } from '../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import type { Problem } from '../../shared/model/overview.ts';
-import { isServing } from '../../shared/replicated/conditions.ts';
+import { isServing, isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
+import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { unhealthySince } from '../roster/failures.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
 
@@ -27,29 +30,9 @@ export function removalOf(seen: InstanceObservation, history: LocalEvents): Regi
 
 /** Returns the latest event of a service outside the previews, among the events that are in memory. */
 export function lastEventOf(service: string, history: LocalEvents): RegistryEvent | undefined {
-  let left = maxSkippedEvents;
-  for (const event of history.ofService(service)) {
+  for (const event of atMost(history.ofService(service), maxSkippedEvents))
     if (!isPreview(eventHeaderOf(event).instance.registration.metadata.environment)) return event;
-    if (--left === 0) break;
-  }
   return undefined;
-}
-
-/**
- * Finds the latest event up to `revision` that changed the number of serving instances; `null` if the history has
- * none.
- */
-export function* findingLastUpChange(
-  service: string,
-  history: LocalEvents,
-  revision: number,
-  environment?: Environment,
-): Sliced<RegistryEvent | null> {
-  for (const event of history.ofService(service)) {
-    if (slice.isOver()) yield;
-    if (event.revision <= revision && upChangeOf(event, environment) !== 0) return event;
-  }
-  return null;
 }
 
 /**
@@ -78,11 +61,47 @@ export function* findingUpHistory(
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
 }
 
-/** @param environment if given, only instances in this environment count, and otherwise all outside the previews */
-function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
+/**
+ * Returns by how much an event has changed the number of serving instances.
+ * @param environment if given, only instances in this environment count, and otherwise all outside the previews
+ */
+export function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
   const { instance, previous } = eventHeaderOf(event);
   const counts = (own: Environment | undefined): boolean => (environment ? own === environment : !isPreview(own));
   const serves = (each: InstanceHeader | null): boolean =>
     !!each && isServing(each) && counts(each.registration.metadata.environment);
   return Number(!isRemoval(event) && serves(instance)) - Number(serves(previous));
+}
+
+/**
+ * Whether an event belongs to the past of the instances in an environment. An instance can move between other environments,
+ * but a preview that uses the same id or address is always another process.
+ */
+export function isInPastOf(environment: string | undefined, event: RegistryEvent): boolean {
+  const other = eventHeaderOf(event).instance.registration.metadata.environment;
+  return other === environment || !(isPreview(environment) || isPreview(other));
+}
+
+/**
+ * Finds since when instances have been failing across restarts of the registry. A restart erases the results of all
+ * checks, so the state of a check that fails again shows only the time after the restart. The instance of a source
+ * stores no such time at all.
+ * @returns the times by lease id, for the instances that have not been up since
+ */
+export function* findingFailuresBeforeRestart(service: string, history: LocalEvents): Sliced<Map<number, number>> {
+  const sinceMs = new Map<number, number>();
+  const recovered = new Set<number>();
+  for (const event of history.ofService(service)) {
+    const { instance, previous, atMs } = eventHeaderOf(event);
+    if (slice.isOver()) yield;
+    const hasFailed = !isTakenAsUp(instance) && (previous === null || isTakenAsUp(previous));
+    if (instance.registration.source && hasFailed && !sinceMs.has(instance.leaseId))
+      sinceMs.set(instance.leaseId, atMs);
+    if (!instance.checks || recovered.has(instance.leaseId)) continue;
+    if ((previous && isTakenAsUp(previous)) || isTakenAsUp(instance)) recovered.add(instance.leaseId);
+    else if (previous?.status === 'unhealthy' && instance.status === 'unknown') {
+      sinceMs.set(instance.leaseId, unhealthySince(instanceOf(previous)));
+    }
+  }
+  return sinceMs;
 }

@@ -9,7 +9,6 @@ import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, silentSince } from '../../shared/replicated/nodes/nodes.ts';
-import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { isSpared } from '../../state/registry/presumptions.ts';
@@ -29,13 +28,12 @@ const maxNames = 100;
 const maxNamedHosts = 5;
 
 export function* findingSilences(records: Records): Sliced<readonly Silence[]> {
-  const { catalog, clusterEvents = [], nowMs } = records;
+  const { clusterEvents = [], nowMs } = records;
   const mass = lastingSilenceIn(clusterEvents);
   const failed = yield* findingSilent(records);
-  const fromMs = mass ? Date.parse(mass.at) - recordingMs : Number.POSITIVE_INFINITY;
   const isOfMass = (instance: Instance): boolean =>
-    !!mass && unhealthySince(instance) >= fromMs && isSilentSince(instance, mass.at);
-  const silences = mass ? [yield* describingMass(mass, failed.filter(isOfMass), catalog, fromMs)] : [];
+    !!mass && unhealthySince(instance) >= Date.parse(mass.at) - recordingMs && isSilentSince(instance, mass.at);
+  const silences = mass ? [yield* describingMass(records, mass, failed.filter(isOfMass))] : [];
   const groups = yield* groupingSilent(mass ? failed.filter((each) => !isOfMass(each)) : failed);
   for (const group of groups.sort((one, other) => other.instances.length - one.instances.length)) {
     // The problem of a single node says as much.
@@ -49,7 +47,7 @@ function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance
   const failed: Instance[] = [];
   for (const name of new Set([...Array.from(catalog.unhealthy, (each) => each.name), ...rosters.notableServices()])) {
     const service = catalog.service(name);
-    const tallies = service ? [...(yield* tallying(service))] : [];
+    const tallies = [...(yield* tallying(service))];
     const ids = tallies.flatMap(([environment, { unhealthy }]) => (isPreview(environment) ? [] : unhealthy));
     const expired = recentFailuresIn(rosters.of(name)).expired.filter(({ of }) => of.fate === 'expired');
     for (const each of [...ids, ...expired]) {
@@ -63,12 +61,8 @@ function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance
   return failed;
 }
 
-function* describingMass(
-  { text, at }: ClusterEvent,
-  failed: readonly Instance[],
-  catalog: ReadonlyCatalog,
-  fromMs: number,
-): Sliced<Silence> {
+function* describingMass({ catalog }: Records, mass: ClusterEvent, failed: Instance[]): Sliced<Silence> {
+  const { text, at } = mass;
   const instances = [...failed];
   for (const service of catalog.allServices()) {
     if (slice.isOver()) yield;
@@ -82,7 +76,7 @@ function* describingMass(
   const nodes = new Set(group.nodes);
   for (const { node, instance } of nodesIn(catalog)) {
     if (slice.isOver()) yield;
-    if ((silentSince(instance) ?? 0) >= fromMs && isSilentSince(instance, at)) nodes.add(node);
+    if ((silentSince(instance) ?? 0) >= Date.parse(at) - recordingMs && isSilentSince(instance, at)) nodes.add(node);
   }
   return silenceOf(text, at, { ...group, nodes });
 }

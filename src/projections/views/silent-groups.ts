@@ -1,7 +1,6 @@
 /** The one rule by which the overview and `why` decide that silent instances probably have one cause. */
 
-import { append } from '../../shared/base/groups.ts';
-import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { groupingBy, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
 import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
@@ -30,15 +29,12 @@ export function* groupingSilent(instances: readonly Instance[]): Sliced<SilentGr
     const group = yield* summarizing(together);
     const { services, nodes, hosts } = group;
     const hasManyHosts = (hosts.includes(undefined) ? together : hosts).length >= minGroupSize;
-    if (
-      services.size >= minGroupSize ||
-      (hasManyHosts && services.size > 1) ||
-      (nodes.size > 1 && together.length >= minGroupSize)
-    ) {
+    const hasManyNodes = nodes.size > 1 && together.length >= minGroupSize;
+    if (services.size >= minGroupSize || (hasManyHosts && services.size > 1) || hasManyNodes) {
       groups.push(group);
       continue;
     }
-    for (const [host, ofHost] of yield* splitting(together, ({ registration }) => hostOf(registration))) {
+    for (const [host, ofHost] of yield* groupingBy(together, ({ registration }) => hostOf(registration))) {
       const part = yield* summarizing(ofHost);
       if (host !== undefined && part.services.size > 1) groups.push(part);
     }
@@ -69,7 +65,7 @@ interface Period {
  * except that agents can be `failoverSeconds` late.
  */
 function* splittingByTime(instances: readonly Instance[]): Sliced<Instance[][]> {
-  const bySecond = yield* splitting(instances, ({ lastHeartbeatMs }) => Math.floor(lastHeartbeatMs / 1_000));
+  const bySecond = yield* groupingBy(instances, ({ lastHeartbeatMs }) => Math.floor(lastHeartbeatMs / 1_000));
   const parts: Period[] = [];
   let ofAgents: Period | undefined;
   for (const [second, heard] of [...bySecond].sort(([one], [other]) => one - other)) {
@@ -91,18 +87,6 @@ function* splittingByTime(instances: readonly Instance[]): Sliced<Instance[][]> 
     }
   }
   return parts.map((part) => part.instances);
-}
-
-function* splitting<Key>(
-  instances: readonly Instance[],
-  keyOf: (instance: Instance) => Key,
-): Sliced<Map<Key, Instance[]>> {
-  const parts = new Map<Key, Instance[]>();
-  for (const instance of instances) {
-    if (slice.isOver()) yield;
-    append(parts, keyOf(instance), instance);
-  }
-  return parts;
 }
 
 /** An instance that has reached the registry after a mass silence was recorded is no part of that silence. */

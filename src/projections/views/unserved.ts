@@ -5,8 +5,7 @@ import { choiceOf, never, type TrafficInterface, traffic, trafficInterfaces } fr
 import { xdsEndpointOf } from '../../shared/model/xds/endpoint.ts';
 import { conditionOf, isServing, type TrafficState } from '../../shared/replicated/conditions.ts';
 import { endpointsOf } from '../../shared/replicated/endpoints.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
-import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import { type InstanceHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
@@ -33,10 +32,7 @@ const canList: Readonly<Record<TrafficInterface, (instance: InstanceHeader) => b
 type IsIncluded = (instance: InstanceHeader) => boolean;
 
 /** Finds the interfaces, and the lookups of a leader, that return none of a service's instances in an environment. */
-export function* findingUnserved(
-  service: ListedService,
-  environment: Environment | undefined,
-): Sliced<Unserved | null> {
+export function* findingUnserved(service: ListedService, environment?: Environment): Sliced<Unserved | null> {
   const unserved = yield* examining(service, (each) => each.registration.metadata.environment === environment);
   const leaderless = service.hasCandidates ? yield* examiningCandidates(service, inElectionOf(environment)) : null;
   // The states of all instances include those of the candidates.

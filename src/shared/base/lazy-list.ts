@@ -32,3 +32,11 @@ export function* inGroups<T>(items: Iterable<T>, size: number): Iterable<T[]> {
   for (const item of items) if (group.push(item) === size) yield group.splice(0);
   if (group.length > 0) yield group;
 }
+
+export function* atMost<T>(items: Iterable<T>, most: number): Iterable<T> {
+  let left = most;
+  for (const item of items) {
+    if (left-- === 0) return;
+    yield item;
+  }
+}

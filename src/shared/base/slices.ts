@@ -76,6 +76,35 @@ class Slice {
 /** Only one slice runs at a time, so all work shares this object, and nested generators share its time. */
 export const slice = new Slice();
 
+/** @param most the work ends when it has kept this many items */
+export function* filtering<T>(items: Iterable<T>, isKept: (item: T) => unknown, most = Infinity): Sliced<T[]> {
+  const kept: T[] = [];
+  for (const item of items) {
+    if (isKept(item) && kept.push(item) === most) break;
+    if (slice.isOver()) yield;
+  }
+  return kept;
+}
+
+/** Returns the first wanted item, and reads no further. */
+export function* finding<T>(items: Iterable<T>, isWanted: (item: T) => unknown): Sliced<T | undefined> {
+  for (const item of items) {
+    if (isWanted(item)) return item;
+    if (slice.isOver()) yield;
+  }
+  return undefined;
+}
+
+export function* groupingBy<Key, T>(items: Iterable<T>, findKey: (item: T) => Key): Sliced<Map<Key, T[]>> {
+  const groups = new Map<Key, T[]>();
+  for (const item of items) {
+    const key = findKey(item);
+    if (!groups.get(key)?.push(item)) groups.set(key, [item]);
+    if (slice.isOver()) yield;
+  }
+  return groups;
+}
+
 /** The most items that are sorted without a pause. */
 const sortedAtOnce = 200;
 

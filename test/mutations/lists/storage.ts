@@ -326,8 +326,8 @@ export const storageMutations: readonly Mutation[] = [
     title: 'Changes that are applied again after a restart are stored twice',
     file: 'src/projections/history/archive/event-archive.ts',
     search:
-      'if (last <= this.lastRevision) return;\n    this.#waiting.push(change, Math.max(first, this.lastRevision + 1), last);',
-    replacement: 'this.#waiting.push(change, first, last);',
+      'if (last <= this.lastRevision) return;\n    this.waiting.push(change, Math.max(first, this.lastRevision + 1), last);',
+    replacement: 'this.waiting.push(change, first, last);',
     caughtBy: [{ test: 'test/projections/history/archive/event-archive.gate.test.ts', named: 'are not stored twice' }],
   },
 ];

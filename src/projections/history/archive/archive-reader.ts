@@ -16,27 +16,26 @@ import {
   pagesOf,
   unsealed,
 } from './archive-pages.ts';
-import type { WaitingEvents } from './waiting-events.ts';
+import { WaitingEvents } from './waiting-events.ts';
 
-/** The current contents of an archive. They can change during each wait of a read. */
-export interface ArchiveContents {
-  /** Returns `null` if the archive is closed or has failed. */
-  database(): Database | null;
+/**
+ * The reading half of an `EventArchive`. It keeps the recent pages in memory, notices damaged pages, and never writes.
+ * The contents of the archive can change during each wait of a read.
+ */
+export abstract class ArchiveReader {
   /** The archive has every event after this revision. */
-  startRevision(): number;
+  startRevision = 0;
+  /** The time of `startRevision`, by the leader's wall clock. */
+  startMs = 0;
+  /** It is `null` if the archive is closed or has failed. */
+  protected database: Database | null = null;
   /** The last revision in the database. */
-  storedRevision(): number;
-  lastRevision(): number;
+  protected storedRevision = 0;
   /** The events after `storedRevision`, which wait to be written. */
-  waiting(): WaitingEvents;
-}
-
-/** Reads the pages of an `EventArchive`, keeps the recent ones in memory, and notices damaged pages. It never writes. */
-export class ArchiveReader {
+  protected waiting = new WaitingEvents();
   /** The last revision of a stored page that a read found damaged or missing; 0 if there is none. */
-  damagedRevision = 0;
-  readonly #archive: ArchiveContents;
-  readonly #logger: Logger;
+  protected damagedRevision = 0;
+  protected readonly logger: Logger;
   readonly #maxRecentBytes: number;
   readonly #recentPages: Events[] = [];
   #recentBytes = 0;
@@ -48,10 +47,13 @@ export class ArchiveReader {
   readonly #reads = new OneAtATime();
 
   /** @param maxRecentBytes the limit for the estimated heap of the cached pages */
-  constructor(archive: ArchiveContents, logger: Logger, maxRecentBytes: number) {
-    this.#archive = archive;
-    this.#logger = logger;
+  constructor(logger: Logger, maxRecentBytes: number) {
+    this.logger = logger;
     this.#maxRecentBytes = maxRecentBytes;
+  }
+
+  get lastRevision(): number {
+    return this.storedRevision + this.waiting.length;
   }
 
   forgetRecentPages(): void {
@@ -66,11 +68,7 @@ export class ArchiveReader {
 
   /** @throws Error if the page is damaged */
   async lastPage(range: { lte?: string } = {}): Promise<Events | null> {
-    const [found] =
-      (await this.#archive
-        .database()
-        ?.iterator({ ...range, gte: keyOf(0), reverse: true, limit: 1 })
-        .all()) ?? [];
+    const [found] = (await this.database?.iterator({ ...range, gte: keyOf(0), reverse: true, limit: 1 }).all()) ?? [];
     return found ? decodeEvents(unsealed(found[1]).toString()) : null;
   }
 
@@ -82,14 +80,13 @@ export class ArchiveReader {
     const range = { gte: indexKeyOf(0), lt: indexKeyOf(before), reverse: true, limit, highWaterMarkBytes: 1024 ** 2 };
     return this.#reads.run(client, async () => {
       // Rows outside the current range are skipped: they belong to outdated events that are not deleted yet.
-      const lastRevision = this.#archive.storedRevision();
-      const isCurrent = (row: IndexRow) =>
-        row.firstRevision > this.#archive.startRevision() && row.lastRevision <= lastRevision;
+      const lastRevision = this.storedRevision;
+      const isCurrent = (row: IndexRow) => row.firstRevision > this.startRevision && row.lastRevision <= lastRevision;
       try {
-        const found = (await this.#archive.database()?.iterator(range).all()) ?? [];
+        const found = (await this.database?.iterator(range).all()) ?? [];
         return found.map(([key, value]) => decodeIndexRow(Number(key.slice(1)), unsealed(value))).filter(isCurrent);
       } catch (error) {
-        this.#logger.warn({ err: error }, 'the index of the stored history is damaged: searches take longer');
+        this.logger.warn({ err: error }, 'the index of the stored history is damaged: searches take longer');
         return [];
       }
     });
@@ -102,7 +99,7 @@ export class ArchiveReader {
   pageOf({ firstRevision, lastRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
     return this.#reads.run(client, async () => {
       const page = await this.unlessDamaged(async () => {
-        const value = await this.#archive.database()?.get(keyOf(firstRevision));
+        const value = await this.database?.get(keyOf(firstRevision));
         return value ? decodeEvents(unsealed(value).toString(), names) : null;
       });
       if (page && (this.#rewritten.get(firstRevision) ?? lastRevision) >= lastRevision) return page.filter(isKept);
@@ -122,7 +119,7 @@ export class ArchiveReader {
     try {
       return await read();
     } catch (error) {
-      this.#logger.warn({ err: error }, 'a part of the stored history is damaged');
+      this.logger.warn({ err: error }, 'a part of the stored history is damaged');
       return null;
     }
   }
@@ -139,14 +136,14 @@ export class ArchiveReader {
   startOfGap(revision: number, client?: string): Promise<number> {
     const range = { gte: keyOf(0), lte: keyOf(revision), reverse: true, limit: 1 };
     return this.#reads.run(client, async () => {
-      const keys = this.#archive.database()?.keys(range).all();
+      const keys = this.database?.keys(range).all();
       const [key] = (await keys?.catch(() => undefined)) ?? [];
       if (key === undefined) return 0;
       const last = (await this.lastPage({ lte: key }).catch(() => null))?.at(-1);
       const start = Math.min(revision, last ? last.revision + 1 : Number(key) || 0);
       if (!this.#loggedGaps.has(start)) {
         this.#loggedGaps.add(start);
-        this.#logger.warn(
+        this.logger.warn(
           { fromRevision: start },
           'the stored history has a gap: searches skip it until it is copied from a member that has these changes',
         );
@@ -175,11 +172,11 @@ export class ArchiveReader {
 
   /** Works like `around`, but does not wait for its turn. */
   async read(revision: number): Promise<Events | null> {
-    if (revision <= this.#archive.startRevision() || revision > this.#archive.lastRevision()) return null;
-    if (revision > this.#archive.storedRevision()) {
-      const position = revision - this.#archive.storedRevision() - 1;
+    if (revision <= this.startRevision || revision > this.lastRevision) return null;
+    if (revision > this.storedRevision) {
+      const position = revision - this.storedRevision - 1;
       const first = position - (position % eventsPerPage);
-      return this.#archive.waiting().slice(first, first + eventsPerPage);
+      return this.waiting.slice(first, first + eventsPerPage);
     }
     const isWanted = (page: Events) => (page[0]?.revision ?? 0) <= revision && revision <= (page.at(-1)?.revision ?? 0);
     const recent = this.#recentPages.find(isWanted);
@@ -189,9 +186,9 @@ export class ArchiveReader {
     if (!page || !isWanted(page)) {
       // The damaged page ends just before the next key. A copy is requested by that last revision, while a watch
       // usually fails at the first revision of a page.
-      const range = { gt: keyOf(revision), lte: keyOf(this.#archive.storedRevision()), limit: 1 };
-      const keys = this.#archive.database()?.keys(range).all();
-      const [next = this.#archive.storedRevision() + 1] = (await keys?.catch(() => undefined)) ?? [];
+      const range = { gt: keyOf(revision), lte: keyOf(this.storedRevision), limit: 1 };
+      const keys = this.database?.keys(range).all();
+      const [next = this.storedRevision + 1] = (await keys?.catch(() => undefined)) ?? [];
       this.damagedRevision = Number(next) - 1 || revision;
       return null;
     }

@@ -19,24 +19,26 @@ const maxIndexRows = 2_000;
 /** The limit for the estimated memory of the changes that one search finds. */
 export const maxFoundBytes = maxArchiveReads * maxPageBytes;
 
+/** The caller has already searched the events in memory, from this revision and this time on. */
+type SearchStart = { readonly before: number; readonly searchedMs: number };
+
 /**
  * Searches the archive for a page of changes before a revision. The work for one response is limited, so the page can
  * be empty although older changes match.
- * @param memoryStartMs the time after which the caller has already searched the events in memory
  */
 export async function searchArchive(
   archive: EventArchive,
-  query: HistoryQuery & { readonly before: number },
-  memoryStartMs: number,
+  query: HistoryQuery,
+  from: SearchStart,
   scheduler: Scheduler,
   requester: Requester,
 ): Promise<Pick<HistoryPage, 'changes' | 'next' | 'searched_back_to'>> {
-  const { before, grouped = false, limit = defaultHistoryLimit } = query;
+  const { grouped = false, limit = defaultHistoryLimit } = query;
   const filter = instanceFilterOf(query);
   const isWanted = wantedBy(query);
   const search = new IndexSearch(query);
-  const rows = search.canSkip ? await archive.index(before, maxIndexRows, requester.client) : [];
-  const cursor = new ArchiveCursor(archive, search, rows, before, memoryStartMs);
+  const rows = search.canSkip ? await archive.index(from.before, maxIndexRows, requester.client) : [];
+  const cursor = new ArchiveCursor(archive, search, rows, from);
   const events: RegistryEvent[] = [];
   let bytes = 0;
   while (bytes < maxFoundBytes && (grouped || events.length < limit)) {
@@ -74,8 +76,7 @@ class ArchiveCursor {
     archive: EventArchive,
     search: IndexSearch,
     rows: readonly IndexRow[],
-    before: number,
-    searchedMs: number,
+    { before, searchedMs }: SearchStart,
   ) {
     this.#archive = archive;
     this.#search = search;

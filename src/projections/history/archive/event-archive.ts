@@ -2,7 +2,6 @@ import type { Logger } from 'pino';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { type Change, StatusRun } from '../../../state/registry/catalog/status-runs.ts';
 import { type HistoryStart, memoryReplacedBy } from '../event-history.ts';
-import type { IndexRow } from '../event-index.ts';
 import { decodeEvents } from '../event-page.ts';
 import { MassRestarts, omittedInMemoryMs } from '../mass-restarts.ts';
 import { isOmitted } from '../omitted-events.ts';
@@ -54,29 +53,19 @@ const damagedTable = /^Corruption|\.ldb: Invalid argument/;
  * Stores the events of the last weeks in LevelDB. They are all derived from the log, so losing the archive loses only
  * the history: the archive then starts empty, and `HistoryCopier` fetches the earlier events from other members.
  */
-export class EventArchive {
+export class EventArchive extends ArchiveReader {
   /** The cluster's feature level. New pages get a form that every release of that level can read. */
   featureLevel = 0;
   readonly #putsOf = (page: Events) => putsOf(page, this.featureLevel);
   readonly #openDatabase: () => Database;
   readonly #discardDatabase: (() => Promise<void>) | undefined;
-  readonly #logger: Logger;
   readonly #limits: ArchiveLimits;
-  readonly #reader: ArchiveReader;
-  #database: Database | null = null;
   /** Identity of the cluster that made the events. Earlier releases stored none. */
   #cluster: string | undefined;
-  /** The archive has every event after this revision. */
-  #startRevision = 0;
-  #startMs = 0;
   /** Time of the last event. */
   #lastMs = 0;
-  /** Last revision in the database. */
-  #storedRevision = 0;
   /** The newest stored pages. They are merged into one page once they have enough events to fill it. */
   #shortPages: Events[] = [];
-  /** The events after `#storedRevision`, which wait to be written. */
-  #waiting = new WaitingEvents();
   #restarts: MassRestarts;
   #cancelForgetting: (() => void) | undefined;
   /**
@@ -105,32 +94,11 @@ export class EventArchive {
     limits: Partial<ArchiveLimits> = {},
     discard?: () => Promise<void>,
   ) {
+    super(logger, limits.recentBytes ?? defaultLimits.recentBytes);
     this.#discardDatabase = discard;
     this.#openDatabase = database;
-    this.#logger = logger;
     this.#limits = { ...defaultLimits, ...limits };
     this.#restarts = new MassRestarts(this.#limits.omittedBytes);
-    const contents = {
-      database: () => this.#database,
-      startRevision: () => this.#startRevision,
-      storedRevision: () => this.#storedRevision,
-      lastRevision: () => this.lastRevision,
-      waiting: () => this.#waiting,
-    };
-    this.#reader = new ArchiveReader(contents, logger, this.#limits.recentBytes);
-  }
-
-  get startRevision(): number {
-    return this.#startRevision;
-  }
-
-  /** The time of `startRevision`, by the leader's wall clock. */
-  get startMs(): number {
-    return this.#startMs;
-  }
-
-  get lastRevision(): number {
-    return this.#storedRevision + this.#waiting.length;
   }
 
   /**
@@ -138,8 +106,8 @@ export class EventArchive {
    * `null` if nothing is needed.
    */
   get missingRevision(): number | null {
-    if (this.#database && this.#reader.damagedRevision > this.#startRevision) return this.#reader.damagedRevision;
-    return this.#database && !this.#isComplete && this.#startRevision > 0 ? this.#startRevision : null;
+    if (this.database && this.damagedRevision > this.startRevision) return this.damagedRevision;
+    return this.database && !this.#isComplete && this.startRevision > 0 ? this.startRevision : null;
   }
 
   /**
@@ -147,7 +115,7 @@ export class EventArchive {
    * stored.
    */
   get isFull(): boolean {
-    return this.#database !== null && this.#replacedBytes > this.#limits.replacedBytes;
+    return this.database !== null && this.#replacedBytes > this.#limits.replacedBytes;
   }
 
   /** The error that stopped the archive from storing events; `null` while it works. */
@@ -156,21 +124,21 @@ export class EventArchive {
   }
 
   async open(): Promise<void> {
-    this.#database = this.#openDatabase();
+    this.database = this.#openDatabase();
     try {
-      this.#cluster = (await this.#database.get(clusterKey))?.toString();
-      this.#restarts = new MassRestarts(this.#limits.omittedBytes, await readRestarts(this.#database));
+      this.#cluster = (await this.database.get(clusterKey))?.toString();
+      this.#restarts = new MassRestarts(this.#limits.omittedBytes, await readRestarts(this.database));
       // The instances of a stored restart may still return, and their changes are then omitted too.
       if (this.#restarts.stored().departures.length > 0) this.#forgetOmittedLater();
       const [first] = await this.#firstPage();
-      const last = (await this.#reader.lastPage())?.at(-1);
+      const last = (await this.lastPage())?.at(-1);
       if (!first || !last) return;
-      this.#startRevision = first.revision - 1;
-      this.#startMs = first.atMs;
-      this.#storedRevision = last.revision;
+      this.startRevision = first.revision - 1;
+      this.startMs = first.atMs;
+      this.storedRevision = last.revision;
       this.#lastMs = last.atMs;
     } catch (error) {
-      this.#logger.warn({ err: error }, 'the stored history is damaged and begins anew');
+      this.logger.warn({ err: error }, 'the stored history is damaged and begins anew');
       this.#isOutdated = true;
     }
   }
@@ -183,28 +151,28 @@ export class EventArchive {
     const cluster = String(start.foundingRevision ?? 0);
     // Earlier releases stored no identity, and founded clusters without one.
     const isOwn = this.#cluster === cluster && cluster !== '0';
-    const isForeign = (this.#cluster ?? cluster) !== cluster || (!isOwn && start.revision < this.#startRevision);
+    const isForeign = (this.#cluster ?? cluster) !== cluster || (!isOwn && start.revision < this.startRevision);
     this.#cluster = cluster;
     if (isForeign || start.revision > this.lastRevision) this.#beginAgain(start);
   }
 
   #beginAgain({ revision, wallMs }: HistoryStart): void {
-    if (this.lastRevision > this.#startRevision) {
-      this.#logger.warn(
+    if (this.lastRevision > this.startRevision) {
+      this.logger.warn(
         'the stored history does not fit the state and begins anew: earlier changes are deleted, and copied from members that have them',
       );
     }
-    this.#startRevision = revision;
-    this.#startMs = wallMs;
+    this.startRevision = revision;
+    this.startMs = wallMs;
     this.#lastMs = wallMs;
-    this.#storedRevision = revision;
+    this.storedRevision = revision;
     this.#shortPages = [];
-    this.#waiting = new WaitingEvents();
+    this.waiting = new WaitingEvents();
     this.#restarts = new MassRestarts(this.#limits.omittedBytes);
     this.#replacedBytes = 0;
     this.#isOutdated = true;
     this.#isComplete = false;
-    this.#reader.forgetRecentPages();
+    this.forgetRecentPages();
   }
 
   /** Call this before the changes of a mass restart, with the revision before them and with their time. */
@@ -229,11 +197,11 @@ export class EventArchive {
       // Nothing is copied from other members, whose archives may still have the old events.
       this.#isComplete = true;
     }
-    if (!this.#database) return;
+    if (!this.database) return;
     this.#restarts.take(change);
     if (this.#restarts.owed.size > 0) this.#storeSoon();
     if (last <= this.lastRevision) return;
-    this.#waiting.push(change, Math.max(first, this.lastRevision + 1), last);
+    this.waiting.push(change, Math.max(first, this.lastRevision + 1), last);
     this.#lastMs = change.atMs;
     this.#storeSoon();
     if (!isRun) this.#countReplaced(memoryReplacedBy(change));
@@ -267,7 +235,7 @@ export class EventArchive {
     const { statusEventsPerRound, replacedBytes, isBusy } = this.#limits;
     const maxWaiting = Math.min(maxWaitingStatusEvents, replacedBytes / bytesPerStatusEvent);
     const usual = isBusy() ? shareWhileBusy * statusEventsPerRound : statusEventsPerRound;
-    return this.#waiting.countWithStatuses(Math.max(usual, this.#waiting.length - maxWaiting), this.#restarts);
+    return this.waiting.countWithStatuses(Math.max(usual, this.waiting.length - maxWaiting), this.#restarts);
   }
 
   /**
@@ -285,7 +253,7 @@ export class EventArchive {
    * @param sync if true, all events so far survive a power failure once the promise resolves
    * @param count how many of the events to write; the others follow in a later round
    */
-  store({ sync = false, count = this.#waiting.length } = {}): Promise<void> {
+  store({ sync = false, count = this.waiting.length } = {}): Promise<void> {
     return sync && this.#restarts.owed.size > 0 ? this.#storeWithAllOwed(count) : this.#storeRound(sync, count);
   }
 
@@ -304,12 +272,12 @@ export class EventArchive {
 
   #storeRound(sync: boolean, count: number): Promise<void> {
     this.#cancelPlannedRound();
-    const lastRevision = this.#storedRevision + count;
-    if (count < this.#waiting.length) this.#storeSoon();
+    const lastRevision = this.storedRevision + count;
+    if (count < this.waiting.length) this.#storeSoon();
     return this.#inTurn(async (database) => {
       const allowedBytes = await this.#prepare(database);
       if (allowedBytes <= 0) return this.#limitWaiting();
-      while (this.#storedRevision < lastRevision) if (!(await this.#storePage(database))) return;
+      while (this.storedRevision < lastRevision) if (!(await this.#storePage(database))) return;
       await this.#writeOwed(database, this.#owedRevisions());
       if (this.#restarts.owed.size > 0) this.#storeSoon();
       if (sync) await this.#limits.sync(database);
@@ -321,9 +289,9 @@ export class EventArchive {
 
   /** Writes the first waiting events. @returns false if the archive was reset meanwhile */
   async #storePage(database: Database): Promise<boolean> {
-    const waiting = this.#waiting;
+    const waiting = this.waiting;
     // The oldest short pages may have been deleted to limit the archive's age or size.
-    const short = this.#shortPages.filter(([event]) => (event?.revision ?? 0) > this.#startRevision);
+    const short = this.#shortPages.filter(([event]) => (event?.revision ?? 0) > this.startRevision);
     const earlier = short.flat();
     const events = waiting.forPage(placesPerPage - placesIn(earlier), this.#restarts);
     if (events.length === 0) return false;
@@ -336,24 +304,24 @@ export class EventArchive {
     const restarts = events.some(isOmitted) ? [restartsPut(this.#restarts.stored())] : [];
     await database.batch([...pages, ...restarts, ...clusterPuts(this.#cluster)]);
     // The archive was reset during the write, so the pages just written are deleted next.
-    if (this.#waiting !== waiting) return false;
+    if (this.waiting !== waiting) return false;
     this.#shortPages = isFilled ? [] : [...short, events];
     waiting.remove(events.length);
-    this.#storedRevision += events.length;
+    this.storedRevision += events.length;
     for (const event of events) this.#replacedBytes -= memoryReplacedBy(event);
     return true;
   }
 
   /** Returns the owed revisions that have a stored page, in descending order. */
   #owedRevisions(): number[] {
-    return [...this.#restarts.owed.keys()].filter((revision) => revision <= this.#storedRevision).sort((a, b) => b - a);
+    return [...this.#restarts.owed.keys()].filter((revision) => revision <= this.storedRevision).sort((a, b) => b - a);
   }
 
   async #writeOwed(database: Database, revisions: number[]): Promise<void> {
     if (revisions.length === 0) return;
     // Merging the short pages would write their placeholders again.
     if (this.#shortPages.some((page) => page.some(isOmitted))) this.#shortPages = [];
-    await writeOwed(database, this.#reader, this.featureLevel, this.#restarts.owed, revisions);
+    await writeOwed(database, this, this.featureLevel, this.#restarts.owed, revisions);
   }
 
   /**
@@ -375,30 +343,28 @@ export class EventArchive {
       const allowedBytes = await this.#prepare(database);
       const sizeBytes = await this.#sizeOf(database);
       if (allowedBytes <= 0 || !fits()) return;
-      if (last.revision > this.#startRevision) return this.#repair(database, events, last.revision);
+      if (last.revision > this.startRevision) return this.#repair(database, events, last.revision);
       this.#isComplete = sizeBytes > copiedShare * this.#limits.maxBytes || last.atMs < this.#keptMs;
       // A lack of disk space does not end the copying for good, because the disk can have more space later.
       if (this.#isComplete || sizeBytes > copiedShare * allowedBytes) return;
       await database.batch(puts);
       if (!fits()) return;
-      this.#startRevision = first.revision - 1;
-      this.#startMs = first.atMs;
+      this.startRevision = first.revision - 1;
+      this.startMs = first.atMs;
     });
   }
 
   /** Replaces a damaged page by another member's copy. The copy may overlap an earlier page, which readers accept. */
   async #repair(database: Database, events: Events, revision: number): Promise<void> {
     // The page is read again first, because the earlier failure may have been transient.
-    if (!(await this.#reader.read(revision))) {
-      await database.batch([
-        ...events.flatMap((event) => deletionsOf([event])),
-        ...pagesOf(events).flatMap(this.#putsOf),
-      ]);
+    if (!(await this.read(revision))) {
+      const deletions = events.flatMap((event) => deletionsOf([event]));
+      await database.batch([...deletions, ...pagesOf(events).flatMap(this.#putsOf)]);
       this.#shortPages = [];
       // Reading the previous page finds out whether it is damaged too.
-      await this.#reader.read(revision - events.length);
+      await this.read(revision - events.length);
     }
-    if (this.#reader.damagedRevision === revision) this.#reader.damagedRevision = 0;
+    if (this.damagedRevision === revision) this.damagedRevision = 0;
   }
 
   /** Deletes outdated events, unless the disk is full. @returns the size that the archive may have */
@@ -414,7 +380,7 @@ export class EventArchive {
   }
 
   #sizeOf(database: Database): Promise<number> {
-    return sized(database).approximateSize('', keyOf(this.#storedRevision));
+    return sized(database).approximateSize('', keyOf(this.storedRevision));
   }
 
   /**
@@ -422,7 +388,7 @@ export class EventArchive {
    * the disk.
    */
   #limitWaiting(): void {
-    if (this.isFull || memoryOfEvents(this.#waiting.slice()) > maxWaitingBytes) this.#dropWaiting();
+    if (this.isFull || memoryOfEvents(this.waiting.slice()) > maxWaitingBytes) this.#dropWaiting();
   }
 
   /** Gives up the stored history and begins a new one, so that a full or hanging disk cannot stop the member. */
@@ -433,13 +399,13 @@ export class EventArchive {
   /** Runs changes of the database one at a time. A failure disables the archive, but does not stop the member. */
   #inTurn(work: (database: Database) => Promise<void>): Promise<void> {
     this.#turn = this.#turn.then(async () => {
-      if (!this.#database) return;
+      if (!this.database) return;
       try {
-        await work(this.#database);
+        await work(this.database);
       } catch (error) {
-        this.#database = null;
+        this.database = null;
         this.#failure = errorText(error);
-        this.#logger.warn(
+        this.logger.warn(
           { err: error },
           'the history cannot be stored; solve the problem and restart this member soon, or its history begins anew',
         );
@@ -451,7 +417,7 @@ export class EventArchive {
   }
 
   get #oldestTenth(): number {
-    return this.#startRevision + Math.ceil((this.#storedRevision - this.#startRevision) / 10);
+    return this.startRevision + Math.ceil((this.storedRevision - this.startRevision) / 10);
   }
 
   /**
@@ -476,27 +442,27 @@ export class EventArchive {
   async #limitSize(database: Database, allowedBytes: number): Promise<void> {
     if ((await this.#sizeOf(database)) <= allowedBytes) return;
     // Pages that were deleted for their age still take space until they are compacted.
-    await deleteBefore(database, this.#startRevision);
+    await deleteBefore(database, this.startRevision);
     if ((await this.#sizeOf(database)) <= allowedBytes) return;
     // A tenth of the events is deleted at once, because LevelDB frees space only in a costly compaction.
-    const [start, kept] = [this.#startRevision, this.#oldestTenth];
+    const [start, kept] = [this.startRevision, this.#oldestTenth];
     await deleteBefore(database, kept);
     this.#beginWith(await this.#firstPage());
-    if (this.#startRevision === start) return;
+    if (this.startRevision === start) return;
     // Another round is scheduled: a tenth may not be enough, and a quiet registry has no events that would start one.
     this.#storeSoon();
     if (allowedBytes === this.#limits.maxBytes) return;
     this.#isComplete = false;
-    this.#logger.warn(
+    this.logger.warn(
       'deleted the oldest changes of the history: the disk has too little free space; free some, or lower history-max-bytes',
     );
   }
 
   #beginWith([first]: Events): void {
     // The start stays as it is if no page is left, the pages are outdated, or the first page has not changed.
-    if (!first || this.#isOutdated || first.revision === this.#startRevision + 1) return;
-    this.#startRevision = first.revision - 1;
-    this.#startMs = first.atMs;
+    if (!first || this.#isOutdated || first.revision === this.startRevision + 1) return;
+    this.startRevision = first.revision - 1;
+    this.startMs = first.atMs;
   }
 
   /**
@@ -508,12 +474,12 @@ export class EventArchive {
     const asBytes = { keyEncoding: 'buffer' };
     for (;;) {
       const range = { ...asBytes, gte: Buffer.from(keyOf(0)), limit: 1 };
-      const [found] = (await this.#database?.iterator(range).all()) ?? [];
+      const [found] = (await this.database?.iterator(range).all()) ?? [];
       if (!found) return [];
-      const page = await this.#reader.unlessDamaged(async () => decodeEvents(unsealed(found[1]).toString()));
+      const page = await this.unlessDamaged(async () => decodeEvents(unsealed(found[1]).toString()));
       // The key is verified too: the checksum does not cover it, and a page under a wrong key could never be deleted.
       if (page && found[0].toString() === keyOf(page[0]?.revision ?? 0)) return page;
-      await this.#database?.del(found[0], asBytes);
+      await this.database?.del(found[0], asBytes);
       this.#isComplete = false;
     }
   }
@@ -530,31 +496,9 @@ export class EventArchive {
     return real.map((event) => (isOmitted(event) ? (this.#restarts.eventOf(event.revision) ?? event) : event));
   }
 
-  // `ArchiveReader` describes the following reads.
-
-  index(before: number, limit: number, client?: string): Promise<readonly IndexRow[]> {
-    return this.#reader.index(before, limit, client);
-  }
-
-  pageOf(row: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
-    return this.#reader.pageOf(row, names, client);
-  }
-
-  around(revision: number, client?: string): Promise<Events | null> {
-    return this.#reader.around(revision, client);
-  }
-
-  startOfGap(revision: number, client?: string): Promise<number> {
-    return this.#reader.startOfGap(revision, client);
-  }
-
-  pageUpTo(revision: number, client: string): Promise<Events | null> {
-    return this.#reader.pageUpTo(revision, client);
-  }
-
   async close(): Promise<void> {
     await this.store();
     this.#cancelForgetting?.();
-    this.#database = null;
+    this.database = null;
   }
 }

@@ -1,10 +1,8 @@
 /** Finds the facts about failing calls, to the service and from it. Each of them names the callers that have reported it. */
 
 import { groupBy } from '../../../shared/base/groups.ts';
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
-import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import { describeShare, findWorkingCalls, type Reports, sumOf } from '../verdict/call-shares.ts';
 import {
@@ -16,10 +14,10 @@ import {
   sharedHostOf,
   withRole,
 } from '../verdict/call-texts.ts';
-import { beginningOf, type CallFinding, type CallFindings, callerKeyOf } from '../verdict/calls.ts';
+import { beginningOf, type CallFinding, callerKeyOf } from '../verdict/calls.ts';
 import { counted, listOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
-import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
+import { aboutInstances, currentLossesIn, type FoundFact, type Scene } from './scene.ts';
 
 /** The calls of one service to another that raise an alarm. */
 export interface FailingLink {
@@ -29,23 +27,21 @@ export interface FailingLink {
   readonly callReports: Reports;
 }
 
+type CallScene = CallRecords & Pick<Scene, 'findings' | 'covers'>;
+
 /** @param ofInstances the facts about the instances of the service */
-export function* findingCallFacts(
-  scene: Scene,
-  findings: CallFindings,
-  ofInstances: readonly FoundFact[],
-): Sliced<FoundFact[]> {
-  const { service, covers } = scene;
+export function* findingCallFacts(scene: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
+  const { service, covers, findings } = scene;
   const own = (findings.get(service) ?? []).filter(({ environment }) => covers(environment));
   if (slice.isOver(own.length)) yield;
   const alarming = byCalled(withRole(own, 'suffers'));
   const outgoing = [...byCalled(withRole(own, 'suffers_some'))].slice(0, maxReasons);
   return [
     ...factsOfAlarm(scene, own),
-    ...factsOfCallers(scene, own, findings),
+    ...factsOfCallers(scene, own),
     ...factsOfSomeCalls(scene, own),
     ...(yield* findingTimeouts(scene, ofInstances)),
-    ...(yield* followingCalls(scene, findings)),
+    ...(yield* followingCalls(scene)),
     ...outgoing.map(([called, all]): FoundFact => {
       const fact = factOfSomeCalls(scene, called, all, alarming.has(called));
       return { ...fact, kind: 'dependency', subject: called, service: called, path: [service, called] };
@@ -70,8 +66,8 @@ function factsOfAlarm({ service, verdict, catalog }: Scene, own: readonly CallFi
 }
 
 /** States the callers of the service that are at fault themselves. */
-function factsOfCallers(scene: Scene, own: readonly CallFinding[], findings: CallFindings): FoundFact[] {
-  const { service, catalog, calls } = scene;
+function factsOfCallers(scene: Scene, own: readonly CallFinding[]): FoundFact[] {
+  const { service, catalog, calls, findings } = scene;
   const excused = withRole(own, 'excused');
   const keys = new Set(excused.map(callerKeyOf));
   const cutOff = callersOf(excused)
@@ -125,17 +121,12 @@ function factOfSomeCalls(scene: Scene, called: string, failing: Reports, hasAlar
 
 /** A silent instance that still accepts connections hangs, while one on a dead host accepts none. */
 function* findingTimeouts({ calls, service, catalog }: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
-  const silent = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
-  const heardMs = new Map(
-    silent.flatMap(({ kind, instance }) =>
-      kind === 'heartbeats' ? [[instance.leaseId, instance.lastHeartbeatMs]] : [],
-    ),
+  const silent = currentLossesIn(ofInstances).filter(({ kind }) => kind === 'heartbeats');
+  const heardMs = new Map(silent.map(({ instance }) => [instance.leaseId, instance.lastHeartbeatMs]));
+  const all = yield* filtering(
+    heardMs.size > 0 ? [...(calls?.callReports.about(service) ?? [])] : [],
+    (each) => each.failure === 'timeout' && each.atMs > (heardMs.get(each.lease_id) ?? Infinity),
   );
-  const all: StoredCallReport[] = [];
-  for (const each of heardMs.size > 0 ? [...(calls?.callReports.about(service) ?? [])] : []) {
-    if (slice.isOver()) yield;
-    if (each.failure === 'timeout' && each.atMs > (heardMs.get(each.lease_id) ?? Infinity)) all.push(each);
-  }
   const labels = labelsOf(catalog, all);
   const atMs = all.reduce((latest, each) => Math.max(latest, each.atMs), 0);
   const words = phrase`By ${timeOf(atMs)}, ${describeShare(catalog, all, listOf(labels))} on an open connection.`;
@@ -145,11 +136,11 @@ function* findingTimeouts({ calls, service, catalog }: Scene, ofInstances: reado
 }
 
 /** The failing calls of each called service lead on to the next one. */
-function* followingCalls(scene: Scene, findings: CallFindings): Sliced<FoundFact[]> {
+function* followingCalls(scene: Scene): Sliced<FoundFact[]> {
   const facts: FoundFact[] = [];
   const paths = new Map<string, readonly string[]>([[scene.service, [scene.service]]]);
   for (const [caller, path] of paths) {
-    for (const { called, sinceMs, callReports } of yield* findingFailingLinks(scene, findings, caller, scene.covers)) {
+    for (const { called, sinceMs, callReports } of yield* findingFailingLinks(scene, caller)) {
       if (paths.has(called) || paths.size > maxReasons) continue;
       paths.set(called, [...path, called]);
       const text = sentencesOnCalls(scene, callReports, (some) => nameOfCalled(scene, called, some)).join(' ');
@@ -161,13 +152,8 @@ function* followingCalls(scene: Scene, findings: CallFindings): Sliced<FoundFact
 }
 
 /** Returns the services at which the calls of one service raise an alarm. */
-export function* findingFailingLinks(
-  records: CallRecords,
-  findings: CallFindings,
-  caller: string,
-  covers: (environment: Environment | undefined) => boolean,
-): Sliced<FailingLink[]> {
-  const own = (findings.get(caller) ?? []).filter(({ environment }) => covers(environment));
+export function* findingFailingLinks(records: CallScene, caller: string): Sliced<FailingLink[]> {
+  const own = (records.findings.get(caller) ?? []).filter(({ environment }) => records.covers(environment));
   if (slice.isOver(own.length)) yield;
   const links: FailingLink[] = [];
   for (const [called, callReports] of [...byCalled(withRole(own, 'suffers'))].slice(0, maxNames)) {

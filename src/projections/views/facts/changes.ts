@@ -27,9 +27,8 @@ export function beginningsOf(facts: readonly FoundFact[]): number[] {
 /** States the instances that have left the environment of the scene for another one, while nothing has replaced them. */
 export function* findingMoves({ allEvents, covers, roster, verdict }: Scene): Sliced<FoundFact[]> {
   const byWords = new Map<string, RegistryEvent[]>();
-  for (const { kind, event, replaced, before, after } of verdict.vacancies
-    ? yield* findingChanges(allEvents, new Set())
-    : []) {
+  const changes = verdict.vacancies ? yield* findingChanges(allEvents, new Set()) : [];
+  for (const { kind, event, replaced, before, after } of changes) {
     const { id = '', metadata } = replaced?.registration ?? {};
     if (kind === 'move' && covers(metadata?.environment) && roster?.vacancies.get(id))
       append(byWords, `moved from ${before} to ${after}`, event);
@@ -51,13 +50,11 @@ export function* findingEndedOutage(
   if (verdict.serving === 0 || beginnings.length === 0) return [];
   const now = { revision: history.lastRevision, wallMs: Math.min(...beginnings) + shortlyMs };
   const counts = yield* findingUpHistory(service, history, now, verdict.serving, namedEnvironmentOf(verdict));
-  const [atMs, untilMs] =
-    counts
-      .flatMap(({ at, up }, position) => {
-        const next = counts[position + 1];
-        return up === 0 && position > 0 && next ? [[Date.parse(at), Date.parse(next.at)] as const] : [];
-      })
-      .findLast(([fromMs, toMs]) => beginnings.some((ms) => fromMs <= ms + noticeMs && ms <= toMs + shortlyMs)) ?? [];
+  const times = counts.map(({ at }) => Date.parse(at));
+  const isNear = (fromMs = 0, toMs = -Infinity) =>
+    beginnings.some((ms) => fromMs <= ms + noticeMs && ms <= toMs + shortlyMs);
+  const position = counts.findLastIndex(({ up }, at) => up === 0 && at > 0 && isNear(times[at], times[at + 1]));
+  const [atMs, untilMs] = [times[position], times[position + 1]];
   if (atMs === undefined || untilMs === undefined) return [];
   const words = phrase`No instance of ${service} served from ${timeOf(atMs)} to ${timeOf(untilMs)}, and it serves again.`;
   return [{ kind: 'dependency', seen: 'outage', subject: service, service, atMs, untilMs, ...words }];

@@ -11,16 +11,12 @@ import type { Verdicts } from '../verdict/index.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf } from '../why/sentences.ts';
 import { beginningsOf, findingEndedOutage } from './changes.ts';
-import { fallsBack, findingPreviewLoss } from './preview-loss.ts';
+import { findingPreviewLoss } from './preview-loss.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
 /** States each direct dependency that is in trouble or has just been, and each indirect one that no local instance serves. */
-export function* findingDependencyFacts(
-  scene: Scene,
-  verdicts: Verdicts,
-  known: readonly FoundFact[],
-): Sliced<FoundFact[]> {
+export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known: FoundFact[]): Sliced<FoundFact[]> {
   const own = metadataOf(scene);
   const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
   const names = new Set(direct);
@@ -44,13 +40,10 @@ export function* findingDependencyFacts(
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
     if (words && !isKnown) append(namesByWords, words, name);
   }
-  const states = [...namesByWords].slice(0, maxReasons).map(
-    ([words, all]): FoundFact => ({
-      kind: 'dependency',
-      subject: all[0] ?? '',
-      text: all.length > 1 ? `Its dependencies ${listOf(all)} are ${words}.` : `Its dependency ${all[0]} is ${words}.`,
-    }),
-  );
+  const states = [...namesByWords].slice(0, maxReasons).map(([words, all]): FoundFact => {
+    const subject = all.length > 1 ? `dependencies ${listOf(all)} are` : `dependency ${all[0]} is`;
+    return { kind: 'dependency', subject: all[0] ?? '', text: `Its ${subject} ${words}.` };
+  });
   return [...states, ...outages.slice(0, maxReasons)];
 }
 
@@ -64,12 +57,8 @@ function listDependencies(service: ListedService | undefined, caller: string | u
   return [];
 }
 
-function* findingLossInPreview(
-  { catalog, history, verdict }: Scene,
-  name: string,
-  reached: Verdict,
-): Sliced<FoundFact[]> {
-  if (!fallsBack(reached, verdict.environment)) return [];
+function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {
+  const { catalog, history, verdict } = scene;
   const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached, catalog.service(name));
   return loss ? [{ ...loss, kind: 'dependency', subject: name, service: name, ...phrase`Its dependency ${loss}` }] : [];
 }

@@ -20,6 +20,7 @@ import { counted } from '../why/sentences.ts';
 import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
+import { currentLossesIn } from './scene.ts';
 
 /** Reads all nodes and all silent instances at most once. */
 export class Hosts {
@@ -43,15 +44,15 @@ export class Hosts {
 
   /** Returns the facts about the instances together with those about their machines. */
   *finding(scene: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
-    const { catalog, service, listed, clusterEvents = [] } = scene;
-    const lost = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
+    const { catalog, service: subject, listed, clusterEvents = [] } = scene;
+    const lost = currentLossesIn(ofInstances);
     const lasting = lastingSilenceIn(clusterEvents);
     const isInMass = listed?.counts.unknown || lost.some((loss) => fellInMassSilence(loss, clusterEvents));
     const mass = isInMass ? lasting : undefined;
     const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
-    const silences = all.filter(({ services, since }) => services.includes(service) || since === mass?.at);
+    const silences = all.filter(({ services, since }) => services.includes(subject) || since === mass?.at);
     const problems = yield* this.#findingProblems(scene, lost);
-    const refusals = yield* describingRefusals(catalog, service);
+    const refusals = yield* describingRefusals(catalog, subject);
     const isStated = (losses: readonly Loss[], problem: NodeProblem): boolean =>
       isPartOfSilence(problem, silences) ||
       (problem.kind === 'refused' && refusals.length > 0) ||
@@ -63,10 +64,8 @@ export class Hosts {
         .flatMap(([problem, losses]) => (isStated(losses, problem) ? [] : factOf(problem, losses)))
         .slice(0, maxReasons),
       ...(yield* findingDrainedNodes(scene, lost)),
-      ...refusals.map((text): FoundFact => ({ kind: 'node', subject: service, text })),
-      ...silences.map(
-        ({ text, since }): FoundFact => ({ kind: 'silence', subject: service, atMs: Date.parse(since), text }),
-      ),
+      ...refusals.map((text): FoundFact => ({ kind: 'node', subject, text })),
+      ...silences.map(({ text, since }): FoundFact => ({ kind: 'silence', subject, atMs: Date.parse(since), text })),
     ];
   }
 

@@ -3,12 +3,12 @@
  * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
  */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { filtering } from '../../../shared/base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
 import {
   type EnvironmentVerdict,
   expectAdvice,
-  namedEnvironmentOf,
   stateText,
   type Verdict,
   verdictsOf,
@@ -21,17 +21,16 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import { graceMs, lapseMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
-import { isInPastOf } from '../preview-boundary.ts';
+import { isInPastOf } from '../service-past.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
-import { scopesOf } from '../verdict/scopes.ts';
+import { findingCovers } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
-import { tallying } from '../verdict/tally.ts';
+import { environmentOf } from '../why/losses.ts';
 import { findingCallFacts } from './calls.ts';
 import { findingMoves } from './changes.ts';
 import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
-import { findingInstanceFacts } from './instances.ts';
-import { findingNotChecked } from './not-checked.ts';
+import { findingInstanceFacts, findingNotChecked } from './instances.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
@@ -77,14 +76,13 @@ export class Facts {
   *#listingIn(scene: Scene): Sliced<FoundFact[]> {
     const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
-    const findings = yield* this.#verdicts.findingCalls();
-    const calls = yield* findingCallFacts(scene, findings, instances);
+    const calls = yield* findingCallFacts(scene, instances);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...calls];
     const minimum = yield* describingMinimum(service, listed, verdict, roster);
     const facts: FoundFact[] = [
       ...own,
       ...(yield* findingNotChecked(scene)),
-      ...(yield* findingRelease(scene, own, findings.get(service))),
+      ...(yield* findingRelease(scene, own)),
       ...(yield* findingMoves(scene)),
       ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
       ...(yield* findingTrafficFacts(scene)),
@@ -94,32 +92,29 @@ export class Facts {
     return facts.sort((one, other) => serviceFactKinds.indexOf(one.kind) - serviceFactKinds.indexOf(other.kind));
   }
 
-  *#readingEvents(service: string, environment: string | undefined): Sliced<RegistryEvent[]> {
-    const events: RegistryEvent[] = [];
-    for (const event of this.#records.history.ofService(service)) {
-      if (slice.isOver()) yield;
-      if (isInPastOf(environment, event) && concernsRosters(eventHeaderOf(event)) && events.push(event) === maxEvents)
-        break;
-    }
-    return events.reverse();
-  }
-
   *#preparing(service: string, verdict: EnvironmentVerdict, known?: readonly RegistryEvent[]): Sliced<Scene> {
     const { environment } = verdict;
-    const all =
-      known?.filter((event) => isInPastOf(environment, event)) ?? (yield* this.#readingEvents(service, environment));
-    const { catalog, rosters, nowMs } = this.#records;
+    const { catalog, history, rosters, nowMs } = this.#records;
+    const isOwn = (event: RegistryEvent) => isInPastOf(environment, event);
+    const isRead = (event: RegistryEvent) => isOwn(event) && concernsRosters(eventHeaderOf(event));
+    const all = known?.filter(isOwn) ?? (yield* filtering(history.ofService(service), isRead, maxEvents)).reverse();
     const listed = catalog.service(service);
-    const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());
-    const covers = scope?.covers ?? (() => true);
+    const [covers, findings] = [yield* findingCovers(listed, verdict), yield* this.#verdicts.findingCalls()];
     const roster = rosterIn(rosters.of(service), verdict);
-    const events: RegistryEvent[] = [];
-    for (const event of all) {
-      if (slice.isOver()) yield;
-      if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) events.push(event);
-    }
+    const events = yield* filtering(all, (event) => covers(environmentOf(eventHeaderOf(event).instance)));
     const lacksEvents = all.length === maxEvents && (all[0]?.atMs ?? 0) > nowMs - lapseMs;
-    return { ...this.#records, service, verdict, covers, listed, roster, events, allEvents: all, lacksEvents };
+    return {
+      ...this.#records,
+      service,
+      verdict,
+      covers,
+      findings,
+      listed,
+      roster,
+      events,
+      allEvents: all,
+      lacksEvents,
+    };
   }
 }
 
@@ -131,14 +126,8 @@ function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
 }
 
 /** Returns a fact in the form of the API. */
-export function toServiceFact({
-  atMs,
-  untilMs,
-  losses: _,
-  release: _release,
-  path: _path,
-  ...fact
-}: FoundFact): ServiceFact {
+export function toServiceFact(found: FoundFact): ServiceFact {
+  const { atMs, untilMs, losses: _, release: _release, path: _path, ...fact } = found;
   const [at, until] = [atMs, untilMs].map((ms) => (ms ? formatTimestamp(Math.round(ms)) : undefined));
   const fields = Object.entries({ ...fact, at, until }).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields) as unknown as ServiceFact;

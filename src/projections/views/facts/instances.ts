@@ -1,18 +1,24 @@
-/** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
+/** Finds the facts about single instances: why they do not serve, which have failed recently, warn or lack a check. */
 
 import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { joinPhrases, phrase, timeOf, toSentence } from '../../../shared/base/text/phrases.ts';
+import { noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
+import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.ts';
 import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf } from '../verdict/failure.ts';
+import { isRowNotChecked } from '../verdict/not-checked.ts';
 import { grouping } from '../verdict/shortage.ts';
 import {
   changesVersion,
+  idOf,
   isCrash,
   isFailureKind,
   kindOfChange,
@@ -46,7 +52,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
     if (loss) losses.push(loss);
     else forgotten.push(vacancy);
   }
-  const earlier = yield* findingEarlierFailures(scene.events, scene.nowMs, losses);
+  const earlier = yield* findingEarlierFailures(scene, losses);
   return [
     ...(yield* describingLosses(scene, losses, earlier)),
     ...factsOfSilentStarts(losses),
@@ -80,9 +86,9 @@ function* findingBeginnings(events: readonly RegistryEvent[]): Sliced<Beginnings
 function lossesOfListed(instance: Instance, { roster }: Scene, beginnings: Beginnings): Loss[] {
   const { id } = instance.registration;
   const kinds = new Set([kindOfState(instance), instance.maintenance?.draining ? ('drain' as const) : null]);
-  const isStart = (roster?.vacancies.get(id) ?? roster?.starters.get(id))?.of.fate === 'starting';
+  const isStart = roster?.isStarting(id) ?? false;
   return [...kinds].flatMap((kind) =>
-    kind ? { kind, instance, event: beginnings.get(`${id} ${kind}`), release: undefined, isStart } : [],
+    kind ? { kind, instance, event: beginnings.get(`${id} ${kind}`), isStart } : [],
   );
 }
 
@@ -92,26 +98,15 @@ function lossOfDeparted(vacancy: Vacancy, { history }: Scene, beginnings: Beginn
   const event = beginnings.get(of.id) ?? (isInMemory ? history.localAt(of.revision) : null);
   if (event?.revision !== of.revision || event.instance.registration.id !== of.id) return undefined;
   // An instance that has moved to another environment has left this one.
-  const hasMoved = event.type !== 'deregistered' && event.type !== 'expired';
-  return {
-    kind: hasMoved ? 'stop' : (kindOfChange(event) ?? 'stop'),
-    instance: event.instance,
-    event,
-    release: undefined,
-    awaited: absenceOf(vacancy)?.kind,
-  };
+  const kind = (isRemoval(event) && kindOfChange(event)) || 'stop';
+  return { kind, instance: event.instance, event, awaited: absenceOf(vacancy)?.kind };
 }
 
 /** Returns the failures of the last hour that are not among the current losses, oldest first. */
-export function* findingEarlierFailures(
-  events: readonly RegistryEvent[],
-  nowMs: number,
-  current: readonly Loss[],
-): Sliced<Loss[]> {
+function* findingEarlierFailures({ events, nowMs }: Scene, current: readonly Loss[]): Sliced<Loss[]> {
   const failures: Loss[] = [];
-  const unexplained = new Map(
-    current.flatMap((loss) => (isFailureKind(loss.kind) ? [[loss.instance.leaseId, loss]] : [])),
-  );
+  const failing = current.filter(({ kind }) => isFailureKind(kind));
+  const unexplained = new Map(failing.map((loss) => [loss.instance.leaseId, loss]));
   const switchedMs = new Map<string, number>();
   for (const event of events.toReversed()) {
     if (slice.isOver()) yield;
@@ -122,13 +117,9 @@ export function* findingEarlierFailures(
     const kind = kindOfChange(event);
     if (!kind || !isFailureKind(kind) || (kind !== 'crash' && !isServing(previous))) continue;
     // The old process fails its check when it stops to make way for another version.
-    if (
-      kind === 'check' &&
-      (switchedMs.get(instance.registration.id) ?? Number.POSITIVE_INFINITY) - atMs <= switchingMs
-    )
-      continue;
+    if (kind === 'check' && (switchedMs.get(idOf(instance)) ?? Infinity) - atMs <= switchingMs) continue;
     if (unexplained.get(instance.leaseId)?.kind === kind) unexplained.delete(instance.leaseId);
-    else failures.push({ kind, instance, event, release: undefined });
+    else failures.push({ kind, instance, event });
   }
   return failures.reverse();
 }
@@ -152,9 +143,8 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
 
 /** The sentence on a silence covers old and new instances alike. */
 function factsOfSilentStarts(losses: readonly Loss[]): FoundFact[] {
-  const labels = losses.flatMap(({ kind, isStart, instance }) =>
-    isStart && kind === 'heartbeats' ? labelOf(instance) : [],
-  );
+  const silent = losses.filter(({ kind, isStart }) => isStart && kind === 'heartbeats');
+  const labels = silent.map(({ instance }) => labelOf(instance));
   return labels[0] ? [{ kind: 'loss', subject: labels[0], text: `${subjectOf(labels)} had not become ready.` }] : [];
 }
 
@@ -193,10 +183,8 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const claim = failures.every(({ id, atMs }) => crashes.has(`${id} ${atMs}`))
     ? ({ seen: 'crash_loop', ...phrase`A crash loop began at ${timeOf(atMs)}.` } as const)
     : ({ seen: 'repeated_failures', ...phrase`A series of failures began at ${timeOf(atMs)}.` } as const);
-  return [
-    ...facts,
-    { kind: 'restart', subject: service, atMs, ...aboutInstances(failures.map(({ id }) => id)), ...claim },
-  ];
+  const instances = aboutInstances(failures.map(({ id }) => id));
+  return [...facts, { kind: 'restart', subject: service, atMs, ...instances, ...claim }];
 }
 
 function factsOfSeries(failures: Series['failures'], seen: FoundFact['seen'], verb: string): FoundFact[] {
@@ -204,4 +192,30 @@ function factsOfSeries(failures: Series['failures'], seen: FoundFact['seen'], ve
   const text = `${subjectOf(ids)} ${verb} ${failures.length === 1 ? 'once' : `${failures.length} times`} in the last 15 minutes.`;
   const atMs = Math.max(...failures.map((each) => each.atMs));
   return ids[0] ? [{ kind: 'restart', seen, subject: ids[0], ...aboutInstances(ids), atMs, text }] : [];
+}
+
+/** Names the serving instances that nothing checks, and says so if they declare no dependencies either. */
+export function* findingNotChecked({ listed, verdict, covers }: Scene): Sliced<FoundFact[]> {
+  const ids: string[] = [];
+  const labels: string[] = [];
+  let hasDependencies = false;
+  for (const row of verdict.not_checked ? (listed?.headers() ?? []) : []) {
+    if (slice.isOver()) yield;
+    const { registration } = row;
+    const { name, id, metadata } = registration;
+    if (!covers(metadata.environment)) continue;
+    hasDependencies ||= Boolean(metadata.dependencies?.length);
+    if (!isServing(row) || !isRowNotChecked(registration)) continue;
+    ids.push(id);
+    labels.push(instanceLabel({ name, id, metadata: registration.locate().metadata }));
+  }
+  const [subject] = labels.sort();
+  if (subject === undefined) return [];
+  const effect =
+    labels.length > 1
+      ? `are ${notChecked}, so the registry cannot tell whether their processes run`
+      : `is ${notChecked}, so the registry cannot tell whether its process runs`;
+  const dependencies = hasDependencies ? '' : ` Dependencies: ${noneDeclared}.`;
+  const text = `${subjectOf(labels)} ${effect}. ${addCheckAdvice}${dependencies}`;
+  return [{ kind: 'not_checked', subject, text, ...aboutInstances(ids) }];
 }

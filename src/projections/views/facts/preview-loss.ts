@@ -1,6 +1,8 @@
 /** A preview that loses its last instance of a service falls back to its base. Its tests may then pass on the wrong code. */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { atMost } from '../../../shared/base/lazy-list.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { finding } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { stepsOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
@@ -10,7 +12,7 @@ import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
-import { isCrash } from '../why/losses.ts';
+import { environmentOf, isCrash } from '../why/losses.ts';
 import { removalClauseOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact } from './scene.ts';
 
@@ -41,22 +43,13 @@ export function* findingPreviewLoss(
   listed: ListedService | undefined,
 ): Sliced<FoundFact | undefined> {
   if (preview === undefined || !fallsBack(reached, preview) || listed?.sizeIn(preview)) return undefined;
-  let left = maxSkippedEvents;
-  for (const event of events) {
-    if (slice.isOver()) yield;
-    if (eventHeaderOf(event).instance.registration.metadata.environment === preview)
-      return isUnplannedRemoval(event) ? describeLoss(event, findFallback(preview, reached, listed)) : undefined;
-    if (--left === 0) break;
-  }
-  return undefined;
+  const isOwn = (event: RegistryEvent) => environmentOf(eventHeaderOf(event).instance) === preview;
+  const last = yield* finding(atMost(events, maxSkippedEvents), isOwn);
+  return last && isUnplannedRemoval(last) ? describeLoss(last, findFallback(preview, reached, listed)) : undefined;
 }
 
 /** Names the instances that the callers in a preview reach. A verdict does not tell that, because it outlasts its instances. */
-function findFallback(
-  preview: string,
-  reached: EnvironmentVerdict,
-  listed: ListedService | undefined,
-): string | undefined {
+function findFallback(preview: string, reached: EnvironmentVerdict, listed?: ListedService): string | undefined {
   const unplaced = 'the instances without an environment';
   if (listed) {
     const base = stepsOf(preview).find((step) => listed.sizeIn(step) > 0);

@@ -7,7 +7,7 @@ import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
-import { counted, labelOf, listOf, nameInstances } from '../why/sentences.ts';
+import { counted, distinct, labelOf, listOf, nameInstances } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
 /** The instances with further reasons are only named. */
@@ -19,7 +19,8 @@ type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog' | 'lacksE
 export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
   const told = withoutSender(loss);
-  return nodeDrainOf(told, catalog) ?? phrase`${ownClauseOf(told, refusals, ['', ''])}${sequelOf(loss, true)}`.text;
+  const nodeDrain = catalog && maintenanceClauseOf(catalog, told);
+  return nodeDrain ?? phrase`${ownClauseOf(told, refusals, ['', ''])}${sequelOf(loss, true)}`.text;
 }
 
 /** Equal events are one reason, whoever sent them. Only a source is part of the reason. */
@@ -31,11 +32,7 @@ function withoutSender(loss: Loss): Loss {
 }
 
 /** @param earlier the failures that are over, oldest first */
-export function* describingLosses(
-  sources: Sources,
-  current: readonly Loss[],
-  earlier: readonly Loss[],
-): Sliced<FoundFact[]> {
+export function* describingLosses(sources: Sources, current: Loss[], earlier: Loss[]): Sliced<FoundFact[]> {
   const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
   const rest: Loss[] = [];
   let hasDrain = false;
@@ -57,7 +54,7 @@ export function* describingLosses(
   return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], ...words, losses: rest }] : facts;
 }
 
-function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): FoundFact {
+function factOfReason(sources: Sources, now: Loss[], before: Loss[]): FoundFact {
   const losses = now.length > 0 ? now : before;
   const latest = losses.reduce((one, other) => (timeOfLoss(other) > timeOfLoss(one) ? other : one));
   const [labels, atMs] = [labelsOf(losses), timeOfLoss(latest)];
@@ -99,15 +96,11 @@ function sequelOf({ kind, instance, isStart, awaited, end }: Loss, isPlural: boo
 }
 
 /** Returns one clause for losses that have the same reason. */
-export function clauseOfAll(
-  { refusals = noRefusals, catalog }: Sources,
-  latest: Loss,
-  losses: readonly Loss[],
-): Wording {
+export function clauseOfAll({ refusals = noRefusals, catalog }: Sources, latest: Loss, losses: Loss[]): Wording {
   const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
   const labels = labelsOf(losses);
   const told = losses.every(({ event }) => event?.actor === latest.event?.actor) ? latest : withoutSender(latest);
-  const nodeDrain = nodeDrainOf(told, catalog);
+  const nodeDrain = catalog && maintenanceClauseOf(catalog, told);
   if (nodeDrain) return phrase`${nodeDrain}, with ${nameInstances(labels)}`;
   if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
     return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
@@ -118,10 +111,6 @@ export function clauseOfAll(
   return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : told, refusals, labels);
 }
 
-function nodeDrainOf({ kind, instance, event }: Loss, catalog: Sources['catalog']): string | undefined {
-  return kind === 'drain' && catalog ? maintenanceClauseOf(catalog, instance, event) : undefined;
-}
-
 function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): Wording {
   const refusal = refusalOf(loss, refusals);
   if (!refusal) return '';
@@ -130,7 +119,7 @@ function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): Wordin
 }
 
 function labelsOf(losses: readonly Loss[]): string[] {
-  return [...new Set(losses.map(({ instance }) => labelOf(instance)))].sort();
+  return distinct(losses.map(({ instance }) => labelOf(instance)));
 }
 
 function timeOfLoss({ kind, event, instance }: Loss): number {

@@ -1,12 +1,14 @@
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { joinPhrases, phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
+import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { joinPhrases, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import type { CallFinding } from '../verdict/calls.ts';
-import type { Release } from '../why/losses.ts';
-import { labelOf, listOf, nameInstances, releaseClauseOf } from '../why/sentences.ts';
+import { environmentOf } from '../why/losses.ts';
+import { labelOf, listOf, nameInstances } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
@@ -15,20 +17,15 @@ const failingRoles = new Set<CallFinding['role']>(['fails', 'disputed', 'fails_s
 /**
  * Finds the latest new version, if it came recently or shortly before one of the other facts, and has not been rolled back.
  * If that version came during an outage of calls, it also finds the version that came shortly before the outage.
- * @param calls what callers have reported about the service
  */
-export function* findingRelease(
-  scene: Scene,
-  others: readonly FoundFact[],
-  calls: readonly CallFinding[] = [],
-): Sliced<FoundFact[]> {
+export function* findingRelease(scene: Scene, others: readonly FoundFact[]): Sliced<FoundFact[]> {
   const { service, nowMs } = scene;
   const releases = yield* findingReleases(scene);
   const latest = releases.at(-1);
   if (!latest) return [];
-  const { atMs, instance } = latest.event;
+  const { atMs, instance } = latest;
   const { version } = instance.registration;
-  const versions = yield* sortingVersions(scene, calls);
+  const versions = yield* sortingVersions(scene);
   // After a rollback, the version stays only beside its own failures.
   const lost = others.flatMap(({ losses = [] }) => losses.map((loss) => loss.instance.registration.version));
   const failed = versions.failing.size > 0 ? [...versions.failing.values()] : lost;
@@ -37,12 +34,12 @@ export function* findingRelease(
   const steady = scene.verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
   const isRecent = [nowMs, ...times, ...steady].some((ms = 0) => atMs <= ms && ms <= atMs + shortlyMs);
   const beganMs = others.find(({ seen }) => seen === 'calls')?.atMs ?? 0;
-  const before = releases.findLast(({ event }) => event.atMs <= beganMs && beganMs <= event.atMs + shortlyMs);
+  const before = releases.findLast((event) => event.atMs <= beganMs && beganMs <= event.atMs + shortlyMs);
   const stated = [atMs > beganMs && before, isRecent && isRunning && latest].flatMap((release) => release || []);
   return stated.map((release) => {
-    const deployment = toSentence(phrase`${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`);
+    const deployment = phrase`Version ${release.instance.registration.version} was deployed at ${timeOf(release.atMs)}.`;
     const words = joinPhrases([deployment, release === stated.at(-1) && describeVersions(versions, release)]);
-    return { kind: 'release', seen: 'release', subject: service, atMs: release.event.atMs, ...words, release };
+    return { kind: 'release', seen: 'release', subject: service, atMs: release.atMs, ...words, release };
   });
 }
 
@@ -54,12 +51,13 @@ interface Versions {
   readonly listed: Set<string>;
 }
 
-function* sortingVersions({ listed, covers, roster }: Scene, calls: readonly CallFinding[]): Sliced<Versions> {
+function* sortingVersions({ service, listed, covers, roster, findings }: Scene): Sliced<Versions> {
   const failed = roster?.vacancies
     .all()
     .filter(({ kind, of }) => kind === 'failure' && of.fate !== 'expected' && covers(of.environment));
   const failing = new Map(failed?.map(({ of }) => [of.label ?? of.id, of.version]));
   const versions: Versions = { failing, others: new Set(), listed: new Set() };
+  const calls = findings.get(service) ?? [];
   const reported = new Set(calls.flatMap(({ role, callReport }) => (failingRoles.has(role) ? callReport.id : [])));
   for (const row of listed?.headers() ?? []) {
     if (slice.isOver()) yield;
@@ -73,7 +71,7 @@ function* sortingVersions({ listed, covers, roster }: Scene, calls: readonly Cal
 }
 
 /** A release alone reads like the cause, also if the failing instances do not run it. */
-function describeVersions({ failing, others }: Versions, { event }: Release): Wording {
+function describeVersions({ failing, others }: Versions, event: RegistryEvent): Wording {
   const all = new Set([event.instance.registration.version, ...failing.values(), ...others]);
   if (failing.size === 0 || all.size === 1) return null;
   const list = (versions: Iterable<string>) =>
@@ -82,47 +80,29 @@ function describeVersions({ failing, others }: Versions, { event }: Release): Wo
   return phrase`The failing ${own}${others.size > 0 ? `, and the others have ${list(others)}` : ''}.`;
 }
 
-/** Maps each version to the time since which it is known to run. */
-type KnownVersions = Map<string, number>;
-
-/** Returns the releases among the events of a scene, oldest first. */
-export function* findingReleases({ listed, covers, events }: Scene): Sliced<Release[]> {
-  const known: KnownVersions = new Map();
-  for (const { registration, revision, registeredAtMs } of events[0] ? (listed?.headers() ?? []) : []) {
-    if (slice.isOver()) yield;
-    const { version, metadata } = registration;
-    if (covers(metadata.environment) && revision < (events[0]?.revision ?? 0))
-      known.set(version, Math.min(registeredAtMs, known.get(version) ?? registeredAtMs));
-  }
-  return yield* findingAmong(events, known);
-}
-
-/** @param known the versions that ran before the events */
-function* findingAmong(events: Scene['events'], known: KnownVersions): Sliced<Release[]> {
-  const releases: Release[] = [];
+/** Returns the first registration of each version that has joined another version, oldest first. */
+function* findingReleases({ listed, covers, events }: Scene): Sliced<RegistryEvent[]> {
+  const ranBefore = (row: InstanceHeader) => covers(environmentOf(row)) && row.revision < (events[0]?.revision ?? 0);
+  const earlier = yield* filtering(events[0] ? (listed?.headers() ?? []) : [], ranBefore);
+  const known = new Set(earlier.map(({ registration }) => registration.version));
+  const releases: RegistryEvent[] = [];
   // These ids have the version of the latest release now.
   const released = new Set<string>();
   for (const event of events) {
     if (slice.isOver()) yield;
     const { id, version } = event.instance.registration;
     const older = event.previous ?? (isRemoval(event) ? event.instance : undefined);
-    if (older && !known.has(older.registration.version)) known.set(older.registration.version, older.registeredAtMs);
-    const previousVersion = known.has(version) || isRemoval(event) ? undefined : newestOf(known);
-    if (previousVersion && statedVersion(version)) {
-      releases.push({ event, previousVersion });
+    if (older) known.add(older.registration.version);
+    if (known.size > 0 && !known.has(version) && !isRemoval(event) && statedVersion(version)) {
+      releases.push(event);
       released.clear();
     }
-    if (!known.has(version)) known.set(version, event.atMs);
-    const latest = releases.at(-1)?.event.instance.registration.version ?? '';
+    known.add(version);
+    const latest = releases.at(-1)?.instance.registration.version ?? '';
     if (version === latest && !isRemoval(event)) released.add(id);
     else released.delete(id);
     // After a rollback, the next attempt with the same version is a new release.
     if (released.size === 0 && version !== (event.previous?.registration.version ?? latest)) known.delete(latest);
   }
   return releases;
-}
-
-/** The order in which the events name the versions says nothing, because the events can begin at any time. */
-function newestOf(known: KnownVersions): string | undefined {
-  return [...known].sort(([, oneMs], [, otherMs]) => oneMs - otherMs).at(-1)?.[0];
 }

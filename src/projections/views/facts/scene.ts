@@ -4,15 +4,18 @@ import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { maxNames } from '../verdict/call-texts.ts';
+import type { CallFindings } from '../verdict/calls.ts';
 import type { Records } from '../verdict/index.ts';
-import type { Loss, Release } from '../why/losses.ts';
-import type { Covers } from '../why/past-rosters.ts';
+import type { Covers } from '../verdict/scopes.ts';
+import type { Loss } from '../why/losses.ts';
 
 /** A service in the environment of one verdict. */
 export interface Scene extends Records {
   readonly service: string;
   readonly verdict: EnvironmentVerdict;
   readonly covers: Covers;
+  /** What callers have reported, about all services. */
+  readonly findings: CallFindings;
   readonly listed: ListedService | undefined;
   readonly roster: Roster | undefined;
   /** The latest events of the covered instances, oldest first. */
@@ -29,7 +32,7 @@ export interface FoundFact extends Omit<ServiceFact, 'at' | 'until'> {
   readonly untilMs?: number | undefined;
   /** The losses that the fact states. For a node, these are the losses that its failure can explain. */
   readonly losses?: readonly Loss[];
-  readonly release?: Release;
+  readonly release?: RegistryEvent;
   /** The services through which failing calls lead from this service to the one that the fact is about. */
   readonly path?: readonly string[];
 }
@@ -38,3 +41,7 @@ export function aboutInstances(ids: readonly string[]): Pick<ServiceFact, 'insta
   const all = [...new Set(ids)].sort();
   return all.length > 0 ? { instances: all.slice(0, maxNames), instances_total: all.length } : {};
 }
+
+/** The facts of the kind `restart` are about failures that are over. */
+export const currentLossesIn = (facts: readonly FoundFact[]): Loss[] =>
+  facts.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));

@@ -15,7 +15,7 @@ import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import { canHaveSurplusIds, groupIds } from '../verdict/surplus-ids.ts';
-import { tallying } from '../verdict/tally.ts';
+import { copiesOf, tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
@@ -44,21 +44,14 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
   return dependents.length > 0 ? [...facts, { kind: 'traffic', seen: 'needed', subject: service, text }] : facts;
 }
 
-function* describingRegions(
-  { copies, service, verdict: { state, environment } }: Scene,
-  region: string,
-): Sliced<Wording> {
+function* describingRegions(scene: Scene, region: string): Sliced<Wording> {
+  const { state, environment = assumedEnvironment } = scene.verdict;
   if (state === 'down') return `The copy from the region ${region} has only failed instances, so ask that region why.`;
   if (state === 'unknown')
     return phrase`Nothing confirms the copy from the region ${region}. ${typed('command', 'chora-manifest sources')} shows the state of its source.`;
   const regions = new Set([region]);
-  for (const [name, catalog] of copies?.all() ?? []) {
-    const copied = catalog.service(service);
-    const reached = reachedAmong(
-      copied ? [...(yield* tallying(copied))] : [],
-      environment ?? assumedEnvironment,
-      ([key]) => key,
-    );
+  for (const [name, copied] of copiesOf(scene, scene.service)) {
+    const reached = reachedAmong([...(yield* tallying(copied))], environment, ([key]) => key);
     if (reached.some(([, { serving }]) => serving > 0)) regions.add(name);
   }
   const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
@@ -112,10 +105,8 @@ function* describingSharedIds({ events, nowMs }: Scene): Sliced<string[]> {
     if (before && after && before !== after)
       byId.set(id, (byId.get(id) ?? new Set<string>()).add(quoted(before)).add(quoted(after)));
   }
-  return [...byId]
-    .slice(-maxReasons)
-    .map(
-      ([id, addresses]) =>
-        `The addresses ${listOf([...addresses])} registered in turn with the id ${id}. If several processes use this id, only one gets traffic, so give each of them its own.`,
-    );
+  return [...byId].slice(-maxReasons).map(([id, addresses]) => {
+    const advice = 'If several processes use this id, only one gets traffic, so give each of them its own.';
+    return `The addresses ${listOf([...addresses])} registered in turn with the id ${id}. ${advice}`;
+  });
 }

@@ -1,5 +1,6 @@
 /** Finds since when calls have been failing, across the restarts and the releases of the called instances. */
 
+import { atMost } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import {
   currentMs,
@@ -11,20 +12,15 @@ import {
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
-import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { graceMs } from '../../roster/roster.ts';
-import type { CallEvidence } from './calls.ts';
+import type { Records } from './index.ts';
 
 const maxEvents = 300;
 
-export interface CallRecords {
-  readonly catalog: ReadonlyCatalog;
-  readonly history: LocalEvents;
-  readonly calls?: CallEvidence | undefined;
-}
+export type CallRecords = Pick<Records, 'catalog' | 'history' | 'calls'>;
 
 /** An instance begins or ends to serve. */
 interface Step {
@@ -121,14 +117,9 @@ export class CallPast {
   /** Returns the instances that have recently left, by their ids. The first report about one of them can arrive after that. */
   #departed(): ReadonlyMap<string, InstanceHeader> {
     if (this.#removed) return this.#removed;
-    this.#removed = new Map();
-    let left = maxEvents;
-    for (const event of this.#records.history.ofService(this.#service)) {
-      if (left-- === 0) break;
-      if (!isRemoval(event)) continue;
-      const { instance } = eventHeaderOf(event);
-      if (!this.#removed.has(instance.registration.id)) this.#removed.set(instance.registration.id, instance);
-    }
+    const removals = [...atMost(this.#records.history.ofService(this.#service), maxEvents)].filter(isRemoval);
+    const instances = removals.reverse().map((event) => eventHeaderOf(event).instance);
+    this.#removed = new Map(instances.map((each) => [each.registration.id, each]));
     return this.#removed;
   }
 
@@ -160,10 +151,8 @@ export class CallPast {
 /** Returns the latest steps of a service, oldest first. */
 function* readingSteps(history: LocalEvents, service: string): Sliced<Step[]> {
   const steps: Step[] = [];
-  let left = maxEvents;
-  for (const event of history.ofService(service)) {
+  for (const event of atMost(history.ofService(service), maxEvents)) {
     if (slice.isOver()) yield;
-    if (left-- === 0) break;
     const { instance, previous, atMs, serviceSize } = eventHeaderOf(event);
     const add = (begins: boolean, each: InstanceHeader) => {
       const { leaseId, registration } = each;

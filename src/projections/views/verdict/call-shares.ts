@@ -5,7 +5,7 @@ import { formatList } from '../../../shared/base/text/formats.ts';
 import { type CallFailure, callFailures, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
-import { counted, listOf } from '../why/sentences.ts';
+import { counted, distinct, listOf } from '../why/sentences.ts';
 import type { CallRecords } from './call-past.ts';
 import { callerKeyOf, environmentOfCaller } from './calls.ts';
 
@@ -80,5 +80,3 @@ export function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<StoredCallR
   const instance = catalog.find(name, id);
   return instance ? instanceLabel(instance.registration) : id;
 }
-
-export const distinct = (names: Iterable<string>): readonly string[] => [...new Set(names)].sort();

@@ -6,12 +6,11 @@ import { type CallerShortage, isAlarming, type StoredCallReport } from '../../..
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
-import { counted, listOf } from '../why/sentences.ts';
+import { counted, distinct, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
 import {
   countCalls,
   describeShare,
-  distinct,
   findWorkingCalls,
   formatShare,
   labelIn,
@@ -19,7 +18,7 @@ import {
   type Reports,
   sumOf,
 } from './call-shares.ts';
-import { beginningOf, type CallEvidence, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
+import { beginningOf, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
 
 const maxSentences = 3;
 export const maxNames = 20;
@@ -172,7 +171,7 @@ export const labelsOf = (catalog: ReadonlyCatalog, all: Reports): readonly strin
 
 /** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
 export function* findingPastCalls(
-  { catalog, calls }: { readonly catalog: ReadonlyCatalog; readonly calls?: CallEvidence | undefined },
+  { catalog, calls }: Omit<CallRecords, 'history'>,
   service: string,
   asked: string | undefined,
 ): Sliced<{ at: string; text: string }[]> {

@@ -20,6 +20,7 @@ import { type InstanceHeader, unpackRegistration } from '../../../shared/replica
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import type { Reports } from './call-shares.ts';
 
 export interface CallEvidence {
   readonly callReports: CallReports;
@@ -67,6 +68,7 @@ export interface FailingHost {
 /** The key is the name of a service. */
 export type CallFindings = ReadonlyMap<string, readonly CallFinding[]>;
 
+type Role = CallFinding['role'];
 type CurrentCallReport = Omit<CallFinding, 'role' | 'host'>;
 
 /** Requests share the findings for a second if the member has many call reports. */
@@ -83,38 +85,53 @@ export function servingSubjectOf(catalog: ReadonlyCatalog, called: StoredCallRep
   return instance?.leaseId === called.lease_id && standingOf(instance).serves ? instance : undefined;
 }
 
-export function* weighingCalls(catalog: ReadonlyCatalog, { callReports, nowMs }: CallEvidence): Sliced<CallFindings> {
+export function* allReportsIn(calls: CallEvidence | undefined): Iterable<StoredCallReport> {
+  if (calls) for (const service of [...calls.callReports.services()]) yield* [...calls.callReports.about(service)];
+}
+
+/** What the steps of one weighing share. Each of them adds its findings. */
+interface Weighing extends CallEvidence {
+  readonly catalog: ReadonlyCatalog;
+  readonly findings: Map<string, CallFinding[]>;
+}
+
+export function* weighingCalls(catalog: ReadonlyCatalog, calls: CallEvidence): Sliced<CallFindings> {
+  const { callReports, nowMs } = calls;
   const known = shared.get(callReports);
   if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
   const byCaller = new Map<string, CurrentCallReport[]>();
   const unsent = new Map<string, CurrentCallReport[]>();
   let read = 0;
-  for (const service of [...callReports.services()]) {
-    for (const callReport of [...callReports.about(service)]) {
-      if (slice.isOver()) yield;
-      read++;
-      const { environment } = catalog.headerOf(service, callReport.id)?.registration.metadata ?? {};
-      if (callReport.unsent && nowMs - callReport.reportedMs < currentMs)
-        append(unsent, callerKeyOf(callReport), { callReport, environment });
-      if (nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport))
-        append(byCaller, callerKeyOf(callReport), { callReport, environment });
-    }
+  for (const callReport of allReportsIn(calls)) {
+    if (slice.isOver()) yield;
+    read++;
+    const { environment } = catalog.headerOf(callReport.name, callReport.id)?.registration.metadata ?? {};
+    if (callReport.unsent && nowMs - callReport.reportedMs < currentMs)
+      append(unsent, callerKeyOf(callReport), { callReport, environment });
+    if (nowMs - callReport.atMs < currentMs && callReport.calls > 0 && servingSubjectOf(catalog, callReport))
+      append(byCaller, callerKeyOf(callReport), { callReport, environment });
   }
-  const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
-  yield* addingLasting(findings, catalog, byCaller.values(), { callReports, nowMs });
-  yield* addingShortages(findings, catalog, unsent.values());
-  yield* addingHosts(findings, catalog);
-  if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings });
+  const weighing: Weighing = { callReports, nowMs, catalog, findings: new Map() };
+  yield* assigningRoles(weighing, [...byCaller.values()]);
+  yield* addingLasting(weighing, [...byCaller.values()].flat());
+  yield* addingShortages(weighing, unsent.values());
+  yield* addingHosts(weighing);
+  if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings: weighing.findings });
   else shared.delete(callReports);
-  return findings;
+  return weighing.findings;
+}
+
+/** Notes the role of a call report for the called service, and perhaps one for the service of the caller. */
+function note({ catalog, findings }: Weighing, heard: CurrentCallReport, role: Role, ofCaller?: Role | false): void {
+  const { callReport } = heard;
+  const environment = ofCaller ? environmentOfCaller(catalog, callReport) : undefined;
+  append(findings, callReport.name, { role, ...heard });
+  if (ofCaller) append(findings, callReport.caller.name, { role: ofCaller, callReport, environment });
 }
 
 /** @param callers the call reports of each caller */
-function* assigningRoles(
-  catalog: ReadonlyCatalog,
-  callers: readonly CurrentCallReport[][],
-  nowMs: number,
-): Sliced<Map<string, CallFinding[]>> {
+function* assigningRoles(weighing: Weighing, callers: readonly CurrentCallReport[][]): Sliced<void> {
+  const { nowMs } = weighing;
   const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
   /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
@@ -131,7 +148,6 @@ function* assigningRoles(
       unreachedFrom.set(keyOf(each), addresses.add(each.callReport.address));
     }
   }
-  const findings = new Map<string, CallFinding[]>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
     if (!heard.some(({ callReport }) => isAlarming(callReport, nowMs))) continue;
@@ -142,9 +158,8 @@ function* assigningRoles(
       unreached.some(({ callReport }) => isAlarming(callReport, nowMs)) &&
       // The network of one host cannot explain what callers on other hosts see too.
       unreached.some((each) => unreachedFrom.get(keyOf(each))?.size === 1);
-    addFindings(findings, catalog, heard, isCutOff ? services : new Set(), votes, nowMs);
+    for (const each of heard) noteRole(weighing, each, isCutOff && services.has(each.callReport.name), votes);
   }
-  return findings;
 }
 
 /** Returns one caller's call reports about the services of which no instance has answered it. */
@@ -153,52 +168,31 @@ function aboutUnreached(heard: readonly CurrentCallReport[]): readonly CurrentCa
   return heard.filter(({ callReport }) => !reached.has(callReport.name));
 }
 
-/** @param cutOffFrom the services that the caller fails to reach because of its own network */
-function addFindings(
-  findings: Map<string, CallFinding[]>,
-  catalog: ReadonlyCatalog,
-  heard: readonly CurrentCallReport[],
-  cutOffFrom: ReadonlySet<string>,
-  votes: ReadonlyMap<string, number>,
-  nowMs: number,
-): void {
-  for (const { callReport, environment } of heard) {
-    const { name, caller, failures } = callReport;
-    const own = environmentOfCaller(catalog, callReport);
-    if (cutOffFrom.has(name)) {
-      append(findings, caller.name, { role: 'cut_off', callReport, environment: own });
-      append(findings, name, { role: 'excused', callReport, environment });
-    } else if (isAlarming(callReport, nowMs)) {
-      const isConfirmed = (votes.get(instanceKeyOf(callReport)) ?? 0) > 0;
-      append(findings, name, { role: isConfirmed ? 'fails' : 'disputed', callReport, environment });
-      if (catalog.has(caller.name)) append(findings, caller.name, { role: 'suffers', callReport, environment: own });
-    } else if (failures === 0) append(findings, name, { role: 'answers', callReport, environment });
-  }
+/** @param isCutOff whether the caller fails to reach the service because of its own network */
+function noteRole(weighing: Weighing, heard: CurrentCallReport, isCutOff: boolean, votes: Map<string, number>): void {
+  const { callReport } = heard;
+  if (isCutOff) note(weighing, heard, 'excused', 'cut_off');
+  else if (isAlarming(callReport, weighing.nowMs)) {
+    const role = (votes.get(instanceKeyOf(callReport)) ?? 0) > 0 ? 'fails' : 'disputed';
+    note(weighing, heard, role, weighing.catalog.has(callReport.caller.name) && 'suffers');
+  } else if (callReport.failures === 0) note(weighing, heard, 'answers');
 }
 
 /** Adds the failures that have no role yet, if those of their caller's service at the called service have lasted. */
-function* addingLasting(
-  findings: Map<string, CallFinding[]>,
-  catalog: ReadonlyCatalog,
-  callers: Iterable<readonly CurrentCallReport[]>,
-  { callReports, nowMs }: CallEvidence,
-): Sliced<void> {
+function* addingLasting(weighing: Weighing, current: readonly CurrentCallReport[]): Sliced<void> {
+  const { catalog, findings, callReports, nowMs } = weighing;
   const excused = new Set<StoredCallReport>();
   for (const all of findings.values())
     for (const each of all) if (each.role === 'excused') excused.add(each.callReport);
-  for (const heard of callers) {
-    for (const { callReport, environment } of heard) {
-      if (slice.isOver()) yield;
-      const { name, caller, failures } = callReport;
-      const hasRecovered = callReport.reportedMs > callReport.atMs;
-      if (failures === 0 || hasRecovered || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
-      const period = lastPeriodOf(callReports, callReport, 'some');
-      if (!period || !isLasting(period, nowMs)) continue;
-      append(findings, name, { role: 'fails_some', callReport, environment });
-      const own = environmentOfCaller(catalog, callReport);
-      if (catalog.has(caller.name) && caller.name !== name)
-        append(findings, caller.name, { role: 'suffers_some', callReport, environment: own });
-    }
+  for (const heard of current) {
+    if (slice.isOver()) yield;
+    const { callReport } = heard;
+    const { name, caller, failures } = callReport;
+    const hasRecovered = callReport.reportedMs > callReport.atMs;
+    if (failures === 0 || hasRecovered || isAlarming(callReport, nowMs) || excused.has(callReport)) continue;
+    const period = lastPeriodOf(callReports, callReport, 'some');
+    if (period && isLasting(period, nowMs))
+      note(weighing, heard, 'fails_some', catalog.has(caller.name) && caller.name !== name && 'suffers_some');
   }
 }
 
@@ -208,11 +202,7 @@ function lastPeriodOf(known: CallReports, callReport: StoredCallReport, kind: Pe
 }
 
 /** Returns since when calls like those of the reports have failed in part, or could not be sent. */
-export function beginningOf(
-  calls: CallEvidence | undefined,
-  all: readonly StoredCallReport[],
-  kind: 'some' | 'unsent',
-): number {
+export function beginningOf(calls: CallEvidence | undefined, all: Reports, kind: 'some' | 'unsent'): number {
   const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}/${each.calledIn}`, each]));
   let firstMs = Number.POSITIVE_INFINITY;
   for (const each of oneOfEach.values())
@@ -221,23 +211,15 @@ export function beginningOf(
 }
 
 /** The error of the caller's own system is proof, so a shortage needs no second report. */
-function* addingShortages(
-  findings: Map<string, CallFinding[]>,
-  catalog: ReadonlyCatalog,
-  callers: Iterable<readonly CurrentCallReport[]>,
-): Sliced<void> {
+function* addingShortages(weighing: Weighing, callers: Iterable<readonly CurrentCallReport[]>): Sliced<void> {
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
     if (heard.reduce((sum, { callReport }) => sum + (callReport.unsent ?? 0), 0) < minFailures) continue;
-    for (const { callReport, environment } of heard) {
-      const own = environmentOfCaller(catalog, callReport);
-      append(findings, callReport.caller.name, { role: 'short', callReport, environment: own });
-      append(findings, callReport.name, { role: 'unsent', callReport, environment });
-    }
+    for (const each of heard) note(weighing, each, 'unsent', 'short');
   }
 }
 
-function* addingHosts(findings: Map<string, CallFinding[]>, catalog: ReadonlyCatalog): Sliced<void> {
+function* addingHosts({ findings, catalog }: Weighing): Sliced<void> {
   const hosts = new Map<string, FailingHost>();
   for (const [service, all] of findings) {
     const names = new Map<string, string | undefined>();

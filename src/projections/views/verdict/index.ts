@@ -18,17 +18,24 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import type { ReadonlyRosters } from '../../roster/rosters.ts';
-import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
 import { lastEventOf } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
 import { failureOf } from './failure.ts';
-import { beyondPreviews, type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
+import type { LostDependents } from './needs.ts';
+import {
+  beyondPreviews,
+  type Environments,
+  findingLostDependents,
+  findingNeeds,
+  isOutsideProduction,
+  keyOfNeeds,
+} from './needs.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { findingShortage, grouping, type Shortage } from './shortage.ts';
 import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
-import { emptyTally, type Tallies, tallying } from './tally.ts';
+import { copiesOf, emptyTally, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface VerdictContext {
@@ -56,12 +63,6 @@ interface Subject {
   readonly findings: readonly CallFinding[] | undefined;
 }
 
-type ShortageFields = Pick<
-  EnvironmentVerdict,
-  'failed' | 'starting' | 'starting_version' | 'served_before' | 'vacancies' | 'failure' | 'spare_failure'
->;
-
-const noTallies: Tallies = new Map();
 const worstFirst = Object.keys(verdictStates);
 
 /** Returns the given descriptions of services, each with its verdict. */
@@ -93,8 +94,7 @@ export class Verdicts {
   }
 
   *findingLostDependents(): Sliced<LostDependents> {
-    const { catalog, history, rosters } = this.#records;
-    this.#lost ??= yield* findingLostDependents(catalog, rosters, history);
+    this.#lost ??= yield* findingLostDependents(this.#records);
     return this.#lost;
   }
 
@@ -131,7 +131,7 @@ export class Verdicts {
   *#judging(service: string): Sliced<Verdict> {
     const { catalog, rosters } = this.#records;
     const listed = catalog.service(service);
-    const tallies = listed ? yield* tallying(listed) : noTallies;
+    const tallies = yield* tallying(listed);
     const lasting = beyondPreviews(listed);
     const needs = yield* this.#findingNeeds(service, lasting, tallies);
     // The previews are added last, so that they change no verdict on another environment.
@@ -157,10 +157,8 @@ export class Verdicts {
     return others.length > 0 ? { ...first, others } : first;
   }
 
-  *#judgingIn(
-    { key, covers, fields }: Scope,
-    { service, listed, tallies, needs, findings }: Subject,
-  ): Sliced<EnvironmentVerdict> {
+  *#judgingIn({ key, covers, fields }: Scope, subject: Subject): Sliced<EnvironmentVerdict> {
+    const { service, listed, tallies, needs, findings } = subject;
     const { history, rosters, nowMs } = this.#records;
     const tally = tallies.get(key) ?? emptyTally();
     const { serving } = tally;
@@ -211,7 +209,7 @@ export class Verdicts {
     };
   }
 
-  *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number): Sliced<ShortageFields> {
+  *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number) {
     const { usual, vacancies, failures, spare, noted, starting, newcomer } = shortage;
     const failure = failureOf(listed, shortage, this.#records);
     const version = newcomer && statedVersion(newcomer.version);
@@ -243,19 +241,14 @@ export class Verdicts {
   }
 
   *#addingPeerEnvironments(service: string, present: Environments): Sliced<void> {
-    for (const [, catalog] of this.#records.copies?.all() ?? []) {
-      const copied = catalog.service(service);
-      for (const [environment, { serving }] of copied ? yield* tallying(copied) : noTallies) {
+    for (const [, copied] of copiesOf(this.#records, service))
+      for (const [environment, { serving }] of yield* tallying(copied))
         if (serving > 0 && !isPreview(environment)) present.add(environment);
-      }
-    }
   }
 
   *#lookingAbroad(service: string, environment: Environment): Sliced<Abroad | undefined> {
     const found: (Abroad & { readonly distance: number })[] = [];
-    for (const [region, catalog] of this.#records.copies?.all() ?? []) {
-      const copied = catalog.service(service);
-      if (!copied) continue;
+    for (const [region, copied] of copiesOf(this.#records, service)) {
       const [first] = copied.headers();
       const tallies = yield* tallying(copied);
       // A preview has a verdict only while it has a local instance, and its callers do not fall back then.
@@ -280,10 +273,7 @@ export class Verdicts {
  * A caller that is not listed can name any environment. Its findings go to a verdict that exists anyway, because a further
  * verdict could change whether dependents are ready. The findings of a preview stay in that preview.
  */
-function placed(
-  findings: readonly CallFinding[] | undefined,
-  present: Environments,
-): readonly CallFinding[] | undefined {
+function placed(findings: Subject['findings'], present: Environments): Subject['findings'] {
   if (!findings) return undefined;
   if (present.size === 0) for (const { environment } of findings) if (!isPreview(environment)) present.add(environment);
   const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];

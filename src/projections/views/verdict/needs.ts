@@ -1,10 +1,13 @@
 /** Finds the environments in which other services need a service. */
 
+import { atMost } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import { removalOf } from '../service-past.ts';
+import type { Records } from './index.ts';
 
 /** `undefined` stands for the instances without an environment. */
 export type Environments = Set<Environment | undefined>;
@@ -36,13 +39,7 @@ export const maxMissing = 10_000;
 
 const maxKeyedDependents = 4;
 
-export function* examinedMissing(catalog: ReadonlyCatalog): Iterable<string> {
-  let left = maxMissing;
-  for (const name of catalog.dependents.missing) {
-    if (left-- === 0) break;
-    yield name;
-  }
-}
+export const examinedMissing = (catalog: ReadonlyCatalog) => atMost(catalog.dependents.missing, maxMissing);
 
 /** Yields each name once. It reads each group only when its turn comes, so the caller can pause between two names. */
 export function* distinctIn(groups: readonly Iterable<string>[]): Iterable<string> {
@@ -109,4 +106,27 @@ function environmentsOf(service: ListedService): readonly (Environment | undefin
 /** Returns whether all instances name an environment, and none names production. */
 export function isOutsideProduction(service: ListedService): boolean {
   return environmentsOf(service).every((each) => each !== undefined && each !== 'production');
+}
+
+/** Maps a service name to the services that depended on it until their own last instance crashed or expired. */
+export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
+
+/**
+ * Finds the dependencies of services whose last instance has crashed or expired. A service often fails because a
+ * dependency has failed, but its list of dependencies leaves the catalog with its last instance. The overview needs that
+ * list to point to the service that failed first.
+ */
+export function* findingLostDependents({ catalog, rosters, history }: Records): Sliced<LostDependents> {
+  const lost = new Map<string, Set<string>>();
+  for (const dependent of rosters.notableServices()) {
+    if (slice.isOver()) yield;
+    if (beyondPreviews(catalog.service(dependent))) continue;
+    const [last] = rosters.of(dependent).flatMap((roster) => (roster.last && removalOf(roster.last, history)) ?? []);
+    if (!last) continue;
+    for (const name of last.instance.registration.metadata.dependencies ?? []) {
+      if (slice.isOver()) yield;
+      if (name !== dependent) lost.set(name, (lost.get(name) ?? new Set<string>()).add(dependent));
+    }
+  }
+  return lost;
 }

@@ -3,14 +3,14 @@
  * those of a restarting process would raise an alarm in a good one. So the rule of the half counts processes.
  */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { finding, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
+import type { Covers } from './scopes.ts';
 import { canHaveSurplusIds, groupIds } from './surplus-ids.ts';
 
 /** The part of a service that one verdict covers. */
@@ -18,7 +18,7 @@ interface Covered {
   readonly listed: ListedService;
   readonly roster: Roster;
   readonly vacancies: readonly Vacancy[];
-  covers(environment: Environment | undefined): boolean;
+  readonly covers: Covers;
   readonly nowMs: number;
 }
 
@@ -59,11 +59,8 @@ export function* countingProcesses(covered: Covered): Sliced<Pick<Roster, 'servi
 function* findingEnoughSites(covered: Covered): Sliced<boolean> {
   const mostLacking = covered.vacancies.length + covered.listed.draining;
   const sites = new Set<string | undefined>();
-  for (const row of covered.listed.headers()) {
-    if (servesIn(covered, row) && sites.add(siteOfHeader(row)).size >= mostLacking) return true;
-    if (slice.isOver()) yield;
-  }
-  return false;
+  const isEnough = (row: Row) => servesIn(covered, row) && sites.add(siteOfHeader(row)).size >= mostLacking;
+  return (yield* finding(covered.listed.headers(), isEnough)) !== undefined;
 }
 
 /** A safe restart uses up a surplus that exceeds the serving ids. That surplus can belong to the ids of another process. */

@@ -1,16 +1,22 @@
 /** Divides the instances of a service into the groups that get one verdict each. */
 
+import type { Sliced } from '../../../shared/base/slices.ts';
 import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { isPreview, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { type Environments, inReportOrder } from './needs.ts';
 import type { Tallies, Tally } from './tally.ts';
+import { tallying } from './tally.ts';
+
+/** Whether an instance, a failure or a need in an environment belongs to a verdict. */
+export type Covers = (environment: Environment | undefined) => boolean;
 
 export interface Scope {
   /** The key of the tally. */
   readonly key: Environment | undefined;
-  /** Whether a failure or a need in an environment belongs to this verdict. */
-  covers(environment: Environment | undefined): boolean;
+  readonly covers: Covers;
   readonly fields: Pick<EnvironmentVerdict, 'environment' | 'environment_assumed'>;
 }
 
@@ -29,6 +35,12 @@ export function scopesOf(present: Environments, tallies: Tallies): readonly Scop
   return only ?? divided(present, tallies);
 }
 
+/** Returns the test for whether an environment belongs to a verdict that was given earlier. */
+export function* findingCovers(listed: ListedService | undefined, verdict: EnvironmentVerdict): Sliced<Covers> {
+  const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), yield* tallying(listed));
+  return scope?.covers ?? (() => true);
+}
+
 function divided(present: Environments, tallies: Tallies): readonly Scope[] {
   const isSplit = tallies.has(undefined) && tallies.has(assumedEnvironment);
   const shared = tallies.has(undefined) || !present.has(assumedEnvironment) ? undefined : assumedEnvironment;
@@ -45,10 +57,7 @@ function divided(present: Environments, tallies: Tallies): readonly Scope[] {
 }
 
 /** The guard of drains and the elections always count the instances without an environment as production. */
-export function sharedBy(
-  tallies: Tallies,
-  key: Environment | undefined,
-): Pick<Tally, 'minUp' | 'counting' | 'hasLeader'> {
+export function sharedBy(tallies: Tallies, key: Scope['key']): Pick<Tally, 'minUp' | 'counting' | 'hasLeader'> {
   const sum = { minUp: 0, counting: 0, hasLeader: false };
   for (const [environment = assumedEnvironment, { minUp, counting, hasLeader }] of tallies) {
     if (environment !== (key ?? assumedEnvironment)) continue;

@@ -1,9 +1,9 @@
 /** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
@@ -11,6 +11,7 @@ import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
 import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
 import { countingProcesses } from './process-counts.ts';
+import type { Covers } from './scopes.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -44,21 +45,18 @@ const noShortage: Shortage = {
   loopFailures: [],
 };
 
-/**
- * @param covers whether an environment that an instance names belongs to the verdict
- * @param listed shows which ids belong to one process. Without it, each id counts for the alarm.
- */
+/** @param listed shows which ids belong to one process. Without it, each id counts for the alarm. */
 export function* findingShortage(
   roster: Roster | undefined,
   tally: Readonly<Tally>,
-  covers: (environment: Environment | undefined) => boolean,
+  covers: Covers,
   nowMs: number,
   listed?: ListedService,
 ): Sliced<Shortage> {
   if (!roster || roster.isAtRest)
     return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
   const isCovered = ({ of }: RosterEntry): boolean => covers(of.environment);
-  const vacancies = yield* keeping(roster.vacancies.all(), isCovered);
+  const vacancies = yield* filtering(roster.vacancies.all(), isCovered);
   const starters = roster.starters.all().filter(isCovered);
   const failures = vacancies.filter(({ kind }) => kind === 'failure');
   const counts = {
@@ -68,17 +66,14 @@ export function* findingShortage(
   const processes = listed && (yield* countingProcesses({ listed, roster, vacancies, covers, nowMs }));
   const raisesAlarm = (vacancy: Vacancy): boolean => isAlarming(vacancy, processes ?? counts);
   const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
-  const spare: string[] = [];
-  for (const id of tally.unhealthy) {
-    if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);
-    if (slice.isOver()) yield;
-  }
+  const isSpare = (id: string): boolean => !roster.vacancies.get(id) && !hasTime(roster.starters.get(id));
+  const spare = yield* filtering(tally.unhealthy, isSpare);
   const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
   const additional = listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : [];
   return {
     usual: counts.usual + additional.length,
     vacancies: [...additional, ...vacancies],
-    alarming: failures.length === vacancies.length ? failures : yield* keeping(vacancies, raisesAlarm),
+    alarming: failures.length === vacancies.length ? failures : yield* filtering(vacancies, raisesAlarm),
     failures,
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
@@ -116,38 +111,18 @@ function* findingFailedSurplus(
 }
 
 /** Returns the roster of a verdict's environment. */
-export function rosterIn(
-  rosters: readonly Roster[],
-  { environment = assumedEnvironment }: EnvironmentVerdict,
-): Roster | undefined {
-  return rosters.find((each) => each.environment === environment);
-}
-
-function* keeping<Item>(items: readonly Item[], isKept: (item: Item) => boolean): Sliced<Item[]> {
-  const kept: Item[] = [];
-  for (const item of items) {
-    if (isKept(item)) kept.push(item);
-    if (slice.isOver()) yield;
-  }
-  return kept;
+export function rosterIn(rosters: readonly Roster[], verdict: EnvironmentVerdict): Roster | undefined {
+  return rosters.find(({ environment }) => environment === (verdict.environment ?? assumedEnvironment));
 }
 
 /** Groups the vacancies by what became of their instances, so that a verdict accounts for any number of them. */
 export function* grouping(vacancies: readonly Vacancy[]): Sliced<readonly VacancyGroup[]> {
-  const groups = [] as { count: number; readonly newest: Vacancy }[];
-  for (const vacancy of vacancies.toReversed()) {
-    if (slice.isOver()) yield;
-    const group = groups.find(({ newest }) => newest.kind === vacancy.kind && newest.of.fate === vacancy.of.fate);
-    if (group) group.count++;
-    else groups.push({ count: 1, newest: vacancy });
-  }
-  return groups.map(({ count, newest: { kind, sinceMs, of } }) => ({
-    kind,
-    fate: of.fate,
-    count,
-    since: formatTimestamp(sinceMs),
-    ...(of.fate !== 'expected' && namesOf(of)),
-  }));
+  const groups = yield* groupingBy(vacancies.toReversed(), ({ kind, of }) => `${kind} ${of.fate}`);
+  return Array.from(groups.values(), (group) => {
+    const { kind, sinceMs, of } = group[0] as Vacancy;
+    const names = of.fate !== 'expected' && namesOf(of);
+    return { kind, fate: of.fate, count: group.length, since: formatTimestamp(sinceMs), ...names };
+  });
 }
 
 /** What the overview shows of the rosters of a service, in all its environments together. */
@@ -169,12 +144,7 @@ export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
     roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
   );
   const loops = rosters.flatMap(({ failureSeries }) => failureSeries.filter(isFlapping));
-  return {
-    expired,
-    flapping: new Set(loops.flatMap(({ failures }) => failures.map(({ id }) => id))),
-    sinceMs: expired.reduce(
-      (first, { sinceMs }) => Math.min(first, sinceMs),
-      Math.min(...loops.map((each) => each.sinceMs)),
-    ),
-  };
+  const flapping = new Set(loops.flatMap(({ failures }) => failures.map(({ id }) => id)));
+  const sinceMs = [...expired, ...loops].reduce((first, each) => Math.min(first, each.sinceMs), Infinity);
+  return { expired, flapping, sinceMs };
 }

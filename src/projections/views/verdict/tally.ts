@@ -17,6 +17,7 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
+import type { Records } from './index.ts';
 import { isRowNotChecked } from './not-checked.ts';
 import { findSurplusIds, type SurplusIds } from './surplus-ids.ts';
 
@@ -57,6 +58,8 @@ const minCachedSize = 8;
 
 /** Each change of a service raises its revision, except for a removal, which lowers its size. */
 const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
+
+const noTallies: Tallies = new Map();
 
 export function emptyTally(): Tally {
   return {
@@ -103,7 +106,8 @@ function cachedTallies(service: ListedService): Tallies | undefined {
   return known?.revision === revision && known.size === size ? known.tallies : undefined;
 }
 
-export function* tallying(service: ListedService): Sliced<Tallies> {
+export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
+  if (!service) return noTallies;
   const { revision, size } = service;
   const known = cachedTallies(service);
   if (known) return known;
@@ -198,5 +202,13 @@ function count(instance: Row, tally: Tally, tightest: Tightest, surplus: Surplus
   else {
     tally.unknown++;
     if (conditionOf(instance).health === 'unchecked') tally.unchecked.add(id);
+  }
+}
+
+/** Returns the copies of a service by their peer regions. */
+export function* copiesOf({ copies }: Pick<Records, 'copies'>, service: string): Iterable<[string, ListedService]> {
+  for (const [region, catalog] of copies?.all() ?? []) {
+    const copied = catalog.service(service);
+    if (copied) yield [region, copied];
   }
 }

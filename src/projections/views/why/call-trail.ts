@@ -1,7 +1,7 @@
 /** Gives the search for causes what callers have reported: whom a service calls, and where those calls fail or work. */
 
-import { append } from '../../../shared/base/groups.ts';
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { filtering, groupingBy } from '../../../shared/base/slices.ts';
 import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
@@ -9,26 +9,27 @@ import { assumedEnvironment, type Environment } from '../../../shared/replicated
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
 import type { CallRecords } from '../verdict/call-past.ts';
 import type { CallFindings } from '../verdict/calls.ts';
+import { allReportsIn } from '../verdict/calls.ts';
+import type { Covers } from '../verdict/scopes.ts';
 
 const isSame = (one: Environment = assumedEnvironment, other: Environment = assumedEnvironment) => one === other;
 
 export class CallTrail {
   readonly #records: CallRecords;
-  readonly #findings: CallFindings;
+  readonly findings: CallFindings;
   /** The key is the name of the calling service. */
   #failures: Map<string, StoredCallReport[]> | undefined;
 
   constructor(records: CallRecords, findings: CallFindings) {
     this.#records = records;
-    this.#findings = findings;
+    this.findings = findings;
   }
 
   /** Returns the failing calls of a service, apart from those at instances that other callers report to work. */
   *findingLinks(service: string, environment: Environment | undefined): Sliced<FailingLink[]> {
-    const links = yield* findingFailingLinks(this.#records, this.#findings, service, (each) =>
-      isSame(each, environment),
-    );
-    return links.filter(({ called }) => this.#findings.get(called)?.some(({ role }) => role === 'fails'));
+    const covers: Covers = (each) => isSame(each, environment);
+    const links = yield* findingFailingLinks({ ...this.#records, findings: this.findings, covers }, service);
+    return links.filter(({ called }) => this.findings.get(called)?.some(({ role }) => role === 'fails'));
   }
 
   /** Returns the services at which calls of a service have failed since a time, even if they have no instance any more. */
@@ -60,14 +61,7 @@ export class CallTrail {
   }
 
   *#readingFailures(): Sliced<Map<string, StoredCallReport[]>> {
-    const byCaller = new Map<string, StoredCallReport[]>();
-    const { callReports } = this.#records.calls ?? {};
-    for (const called of [...(callReports?.services() ?? [])]) {
-      for (const each of [...(callReports?.about(called) ?? [])]) {
-        if (slice.isOver()) yield;
-        if (each.failures > 0) append(byCaller, each.caller.name, each);
-      }
-    }
-    return byCaller;
+    const failed = yield* filtering(allReportsIn(this.#records.calls), ({ failures }) => failures > 0);
+    return yield* groupingBy(failed, ({ caller }) => caller.name);
   }
 }

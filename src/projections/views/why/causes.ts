@@ -4,10 +4,9 @@ import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/r
 import { listOwnChecks } from '../../../shared/model/checks/not-checked.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { readReason, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import type { Sources } from './investigation.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
-import type { Outage } from './outages.ts';
 import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf } from './sentences.ts';
 import { massSilenceAround } from './shared-silence.ts';
 
@@ -34,20 +33,13 @@ export interface OwnCause {
 }
 
 /** What the registry knows about itself. */
-export interface RegistryFacts {
-  readonly clusterEvents: readonly ClusterEvent[];
-  readonly refusals: Refusals;
-}
+export type RegistryFacts = Pick<Sources, 'clusterEvents' | 'refusals'>;
 
 /**
  * Names the recorded cause of an outage. `contrast.ts` judges the guesses.
  * @param bootedNode the node that rebooted under the instance
  */
-export function ownCauseOf(
-  { loss }: Outage,
-  { clusterEvents, refusals }: RegistryFacts,
-  bootedNode?: string,
-): OwnCause {
+export function ownCauseOf(loss: Loss, { clusterEvents, refusals }: RegistryFacts, bootedNode?: string): OwnCause {
   const { kind, instance } = loss;
   if (bootedNode) return { cause: 'node', clause: `the node ${bootedNode} rebooted` };
   const refusal = refusalOf(loss, refusals);
@@ -84,16 +76,12 @@ export function refusalOf({ kind, instance, event, removal }: Loss, refusals: Re
 
 function restartClauseOf(loss: Loss, labels?: string[]): Phrase {
   const { event, removal, instance } = loss;
-  const restart = registryClauseOf(event);
+  // The event has a reason only if something other than a restart made the status `unknown`.
+  const restart = event?.reason ?? writeReason({ kind: 'registry-restarted' });
   if (removal?.type !== 'expired') return phrase`${restart}, and ${clauseOf(loss, labels)}`;
   const { source } = instance.registration;
   if (source !== undefined) return phrase`${restart}, and the source ${source} was not renewed after that`;
   return phrase`${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;
-}
-
-/** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
-function registryClauseOf(event: RegistryEvent | undefined): string {
-  return event?.reason ?? writeReason({ kind: 'registry-restarted' });
 }
 
 /** Returns whether the registry accepted no request during the period of this event, or has lost that period. */

@@ -5,7 +5,6 @@ import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { Explanation, RecordedChange } from '../../../shared/model/causes/explanation.ts';
-import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
@@ -13,12 +12,11 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { togetherMs } from '../../roster/serving-sites.ts';
 import { aboutInstances } from '../facts/scene.ts';
 import { maxNames } from '../verdict/call-texts.ts';
-import type { CallTrail } from './call-trail.ts';
 import type { Change } from './changes.ts';
 import type { Sources } from './investigation.ts';
-import { environmentOf } from './outages.ts';
+import { environmentOf, idOf } from './losses.ts';
 import { type Problem, RelatedChanges } from './related-changes.ts';
-import { labelOf } from './sentences.ts';
+import { distinct, labelOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 const maxRows = 10;
@@ -30,12 +28,11 @@ const successionMs = 60_000;
 export interface TableQuery extends Omit<Problem, 'fromMs'> {
   /** The times at which the problem, or a part of it, began. */
   readonly beginnings: readonly number[];
-  readonly clusterEvents: readonly ClusterEvent[];
   /** The earliest event of the service that the explanation has read. */
   readonly first: RegistryEvent | undefined;
 }
 
-export type ChangeTable = Pick<Explanation, 'changes' | 'more_changes_since'>;
+type ChangeTable = Pick<Explanation, 'changes' | 'more_changes_since'>;
 
 /** If the table is full, the rows with the lowest ranks stay. */
 interface RankedRow {
@@ -43,16 +40,16 @@ interface RankedRow {
   readonly rank: number;
 }
 
-export async function makeChangeTable(sources: Sources, trail: CallTrail, query: TableQuery): Promise<ChangeTable> {
+export async function makeChangeTable(sources: Sources, query: TableQuery): Promise<ChangeTable> {
   const { reader } = sources;
   if (query.beginnings.length === 0) return {};
   const fromMs = Math.min(...query.beginnings) - shortlyMs;
-  const related = await new RelatedChanges(sources, { ...query, fromMs }).read(trail);
+  const related = await new RelatedChanges(sources, { ...query, fromMs }).read();
   const setUpMs = findEndOfSetup(related.changes, query);
   const ofRelated = await reader.run(combining(related.changes, query, setUpMs));
   const ofNeighbours = await reader.run(combining(related.ofNeighbours, query, setUpMs));
   const byRank = (rows: RankedRow[]) => rows.sort((one, other) => one.rank - other.rank).map(({ row }) => row);
-  const rows = [...byRank([...ofRelated, ...listClusterRows(query, fromMs)]), ...byRank(ofNeighbours)];
+  const rows = [...byRank([...ofRelated, ...listClusterRows(sources, query, fromMs)]), ...byRank(ofNeighbours)];
   const changes = rows.slice(0, maxRows).sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
   const hasMore = rows.length > maxRows || !related.isComplete;
   return {
@@ -122,11 +119,10 @@ function nameSubject({ event, replaced = event.instance }: Change, query: TableQ
 function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
   const [first, last] = [group[0], group.at(-1)] as [Change, Change];
   const { kind, event } = first;
+  const { name } = event.instance.registration;
   const instances = group.map((change) => change.event.instance);
   const isOfNodes = isNodeInstance(event.instance.registration);
-  const labels = [
-    ...new Set(instances.map((each) => (isOfNodes && nodeNameOf(each.registration)) || labelOf(each))),
-  ].sort();
+  const labels = distinct(instances.map((each) => (isOfNodes && nodeNameOf(each.registration)) || labelOf(each)));
   const names =
     labels.length > maxLabels ? `${labels.length} ${isOfNodes ? 'nodes' : 'instances'}` : formatList(labels);
   const isShared = (field: 'before' | 'after') => first[field] && group.every((each) => each[field] === first[field]);
@@ -140,12 +136,7 @@ function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
     ...(last.event.atMs > event.atMs && { until: formatTimestamp(last.event.atMs) }),
     kind,
     subject: nameSubject(first, query),
-    ...(isOfNodes
-      ? { nodes: labels.slice(0, maxNames) }
-      : {
-          service: event.instance.registration.name,
-          ...aboutInstances(instances.map((each) => each.registration.id)),
-        }),
+    ...(isOfNodes ? { nodes: labels.slice(0, maxNames) } : { service: name, ...aboutInstances(instances.map(idOf)) }),
     ...(isShared('before') && { before: first.before }),
     ...(isShared('after') && { after: first.after }),
     ...(actors.length > 0 && { actors }),
@@ -154,8 +145,8 @@ function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
 }
 
 /** Returns the disturbances of the registry, and the uses of `expect` for the service. */
-function listClusterRows(query: TableQuery, fromMs: number): RankedRow[] {
-  return query.clusterEvents.flatMap(({ type, at, since = at, service, environment, actor, text }) => {
+function listClusterRows({ clusterEvents }: Sources, query: TableQuery, fromMs: number): RankedRow[] {
+  return clusterEvents.flatMap(({ type, at, since = at, service, environment, actor, text }) => {
     const isOwn = service === query.service && environment === (query.environment ?? assumedEnvironment);
     const isInTime = Date.parse(at) >= fromMs && Date.parse(since) <= query.untilMs;
     if (!isInTime || !(isOwn || disturbances.has(type))) return [];

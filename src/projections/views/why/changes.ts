@@ -14,8 +14,7 @@ import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
-import { isCrash } from './losses.ts';
-import { environmentOf } from './outages.ts';
+import { environmentOf, isCrash } from './losses.ts';
 import { crashText, listOf, quoted } from './sentences.ts';
 
 interface Description extends Pick<RecordedChange, 'kind' | 'before' | 'after'> {

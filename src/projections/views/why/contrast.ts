@@ -4,11 +4,13 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
+import { finding } from '../../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { dependenciesOf, type FailedDependency } from './dependencies.ts';
-import { isUnplanned, type Loss, latestMsOf, nameOf, type Release } from './losses.ts';
-import { environmentOf, findingLast, type Outage } from './outages.ts';
+import { environmentOf, isUnplanned, type Loss, latestMsOf, nameOf } from './losses.ts';
+import type { Outage } from './outages.ts';
 import { togetherMs } from './surroundings.ts';
 import type { Span } from './timeline.ts';
 
@@ -19,9 +21,9 @@ export interface Suspect {
   exposes(span: Span): boolean;
 }
 
-export function ofRelease(loss: Loss, release: Release, dependents: ReadonlySet<string>): Suspect {
+export function ofRelease(loss: Loss, release: RegistryEvent, dependents: ReadonlySet<string>): Suspect {
   const { name, version } = loss.instance.registration;
-  const lifeMs = latestMsOf(loss) - Math.max(loss.instance.registeredAtMs, release.event.atMs);
+  const lifeMs = latestMsOf(loss) - Math.max(loss.instance.registeredAtMs, release.atMs);
   return {
     reaches: ({ instance: { registration: other } }) =>
       other.name === name ? other.version === version : dependents.has(other.name),
@@ -63,11 +65,11 @@ export function* judgingSuspect(suspect: Suspect, outage: Outage, together: read
     Math.abs(latestMsOf(other) - failedMs) <= togetherMs &&
     (nameOf(other) !== nameOf(loss) || (isUnplanned(other) && isComparable(other))) &&
     !suspect.reaches(other);
-  if ((yield* findingLast(together.concat(timeline.losses), isUnexplained)) >= 0) return false;
+  if (yield* finding(together.concat(timeline.losses), isUnexplained)) return false;
   const survives = (span: Span) =>
     span.fromMs <= failedMs &&
     (span.isOpen || (!!end && span.untilMs > end.atMs)) &&
     isComparable(span) &&
     suspect.exposes(span);
-  return (yield* findingLast(timeline.spans, survives)) < 0;
+  return !(yield* finding(timeline.spans, survives));
 }

@@ -1,23 +1,27 @@
 /** The one search for causes in other services. It follows declared dependencies and failing calls alike. */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { finding } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import type { Copies } from '../../../state/registry/sources/copies.ts';
 import type { FailingLink } from '../facts/calls.ts';
+import { copiesOf } from '../verdict/tally.ts';
 import type { CallTrail } from './call-trail.ts';
-import type { ReadBudget } from './event-reader.ts';
 import { type Inquiry, investigate, noticeMs, type Sources } from './investigation.ts';
-import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf, probedMsOf } from './losses.ts';
+import { cameFirst, earliestMsOf, environmentOf, isFailureKind, type Loss, latestMsOf, probedMsOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The most dependencies, direct or not, that one explanation examines. */
 export const maxDependencies = 100;
+
+/** How much one search may read from the archive. */
+const budgetOfSearch = 150;
 
 /** The events of a dependency are read this far back, which is enough for its own cause. */
 const lookBackMs = 3_600_000;
@@ -44,133 +48,118 @@ export type FailedDependency = {
   | { readonly outage?: undefined; readonly link: FailingLink }
 );
 
-/** The state of one search for failed dependencies. */
-export interface DependencySearch extends Sources {
-  readonly copies: Pick<Copies, 'all'>;
-  /** What callers have reported. It is absent if the trouble is over. */
-  readonly trail?: CallTrail | undefined;
-  /** The search adds the dependencies that were down, but had failed too early to be a likely cause. */
-  readonly earlier: Map<string, EarlierFailure>;
-}
-
-export interface EarlierFailure {
-  readonly failedMs: number;
-  readonly trouble: Trouble;
-}
-
 interface Path extends Pick<FailedDependency, 'service' | 'through'> {
   /** Present if the calls to the service began to fail in time to explain the trouble. */
   readonly link?: FailingLink | undefined;
 }
 
-/** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
-export async function findFailedDependencies(
-  sources: DependencySearch,
-  first: Trouble | undefined,
-  nowMs: number,
-  budget: ReadBudget,
-): Promise<readonly FailedDependency[]> {
-  const chain: FailedDependency[] = [];
-  const visited = new Set(first && [first.instance.registration.name]);
-  for (let trouble = first; trouble; ) {
-    const found = await findFailedBefore(sources, trouble, visited, nowMs, budget);
-    if (!found) break;
-    chain.push(found);
-    if (found.outage) trouble = troubleOfOutage(found.outage);
-    // What one instance suffers and its peer does not, no dependency of theirs explains.
-    else if (sources.trail?.survivorsOf(found.link.callReports).length) break;
-    else trouble = troubleOfCalls(sources, found.link.callReports, found.link.sinceMs);
+export class DependencySearch {
+  /** The dependencies that were down, but had failed too early to be a likely cause. */
+  readonly earlier = new Map<string, { readonly failedMs: number; readonly trouble: Trouble }>();
+  readonly #sources: Sources;
+  readonly #trail: CallTrail | undefined;
+  readonly #budget = { left: budgetOfSearch };
+
+  /** @param trail what callers have reported. It is absent if the trouble is over */
+  constructor(sources: Sources, trail: CallTrail | undefined) {
+    this.#sources = sources;
+    this.#trail = trail;
   }
-  return chain;
+
+  /** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
+  async follow(first: Trouble | undefined): Promise<readonly FailedDependency[]> {
+    const chain: FailedDependency[] = [];
+    const visited = first ? [first.instance.registration.name] : [];
+    for (let trouble = first; trouble; ) {
+      const found = await this.#findFailedBefore(trouble, new Set(visited));
+      if (!found) break;
+      chain.push(found);
+      visited.push(...found.through, found.service);
+      const { outage, link } = found;
+      trouble = outage ? troubleOfOutage(outage) : this.troubleOfCalls(link.callReports, link.sinceMs);
+    }
+    return chain;
+  }
+
+  troubleOfCalls(callReports: readonly StoredCallReport[], sinceMs: number): Trouble | undefined {
+    // What one instance suffers and its peer does not, no dependency of theirs explains.
+    if (this.#trail?.survivorsOf(callReports).length) return undefined;
+    // A call that got no connection has not reached the program, so no dependency explains its failure either.
+    const reached = callReports.find(({ failure }) => failure !== 'connection' && failure !== 'certificate');
+    const instance = reached && this.#sources.catalog.service(reached.name)?.headerOf(reached.id);
+    return instance && { instance, earliestMs: sinceMs, latestMs: sinceMs };
+  }
+
+  /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
+  async #findFailedBefore(trouble: Trouble, examined: Set<string>): Promise<FailedDependency | undefined> {
+    const { reader, nowMs } = this.#sources;
+    let level = await reader.run(this.#findingPaths(trouble, trouble.instance, []));
+    if (level.length === 0) return undefined;
+    const [atMs, environment] = [trouble.latestMs, environmentOf(trouble.instance)];
+    const revision = await reader.revisionAt(atMs);
+    const times = { atMs, nowMs, fromMs: atMs - lookBackMs, untilMs: atMs + noticeMs };
+    const inquiry = { ...times, budget: this.#budget, revision, environment, isForDependent: true };
+    while (level.length > 0) {
+      const { first, next } = await this.#searchLevel(trouble, inquiry, level, examined);
+      if (first) return first;
+      level = next;
+    }
+    return undefined;
+  }
+
+  /** Returns the dependency of one level that failed first, and the paths of the next level. */
+  async #searchLevel(trouble: Trouble, inquiry: Omit<Inquiry, 'service'>, level: Path[], examined: Set<string>) {
+    const { catalog, reader } = this.#sources;
+    // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
+    // explains the trouble, those of a later rank need not be read.
+    const rankOf = ({ service, link }: Path) =>
+      link ? 0 : countUp(catalog.service(service), inquiry.environment) ? 2 : 1;
+    const next: Path[] = [];
+    let first: (FailedDependency & { readonly rank: number }) | undefined;
+    for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
+      const [{ service, through }, rank] = [path, rankOf(path)];
+      if (examined.has(service) || examined.size > maxDependencies) continue;
+      if (first && first.rank < rank) break;
+      examined.add(service);
+      const { outage, timeline } = await investigate(this.#sources, { ...inquiry, service });
+      const found = await reader.run(this.#judgingPath(trouble, path, outage));
+      if (found && (!first || isBetterCause(found, first))) first = { ...found, rank };
+      if (timeline.latest && next.length < 10 * maxDependencies)
+        next.push(...(await reader.run(this.#findingPaths(trouble, timeline.latest, [...through, service]))));
+    }
+    return { first, next };
+  }
+
+  /** Returns the failure of a dependency if it can explain the trouble. A dependency that a peer region served cannot. */
+  *#judgingPath(trouble: Trouble, path: Path, outage: Outage | undefined): Sliced<FailedDependency | undefined> {
+    const { service, through, link } = path;
+    if (!outage || !precedes(outage, trouble) || (link && outage.end)) return link && { service, through, link };
+    if (yield* findingServingCopy(this.#sources, service, trouble)) return undefined;
+    const failedMs = latestMsOf(outage.loop?.latest ?? outage.loss);
+    if (followsShortly(trouble, failedMs)) return { service, through, outage };
+    if (Number.isFinite(failedMs)) this.earlier.set(service, { failedMs, trouble });
+    return link && { service, through, link };
+  }
+
+  /** Returns the services that an instance declares, and those at which the calls of its service have failed. */
+  *#findingPaths(trouble: Trouble, instance: InstanceHeader, through: readonly string[]): Sliced<Path[]> {
+    const [{ name, metadata }, trail] = [instance.registration, this.#trail];
+    const links = trail ? yield* trail.findingLinks(name, metadata.environment) : [];
+    const called = trail ? yield* trail.findingCalled(name, metadata.environment, trouble.earliestMs - shortlyMs) : [];
+    // Callers go around one bad instance, so it does not end their processes.
+    const isHarmless = (link: FailingLink) => Boolean(trouble.loss && trail?.survivorsOf(link.callReports).length);
+    return [...new Set([...called, ...dependenciesOf(instance)])].slice(0, maxDependencies).map((service) => ({
+      service,
+      through,
+      link: links.find((link) => link.called === service && isInTime(link, trouble) && !isHarmless(link)),
+    }));
+  }
 }
 
 /** A drain or a clean stop is somebody's decision, which no dependency explains. */
 export function troubleOfOutage({ loss }: Outage): Trouble | undefined {
   if (!isFailureKind(loss.kind) || !loss.event) return undefined;
   return { instance: loss.instance, earliestMs: probedMsOf(loss), latestMs: latestMsOf(loss), loss };
-}
-
-/** A call that got no connection has not reached the program, so no dependency explains its failure. */
-export function troubleOfCalls(
-  { catalog }: Sources,
-  callReports: readonly StoredCallReport[],
-  sinceMs: number,
-): Trouble | undefined {
-  const reached = callReports.find(({ failure }) => failure !== 'connection' && failure !== 'certificate');
-  const instance = reached && catalog.service(reached.name)?.headerOf(reached.id);
-  return instance && { instance, earliestMs: sinceMs, latestMs: sinceMs };
-}
-
-/** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
-async function findFailedBefore(
-  sources: DependencySearch,
-  trouble: Trouble,
-  visited: Set<string>,
-  nowMs: number,
-  budget: ReadBudget,
-): Promise<FailedDependency | undefined> {
-  const { reader } = sources;
-  let level = await reader.run(findingPaths(sources, trouble, trouble.instance, []));
-  if (level.length === 0) return undefined;
-  const atMs = trouble.latestMs;
-  const { environment } = trouble.instance.registration.metadata;
-  const revision = await reader.revisionAt(atMs);
-  const times = { atMs, nowMs, fromMs: atMs - lookBackMs, untilMs: atMs + noticeMs };
-  const inquiry = { ...times, budget, revision, environment, isForDependent: true };
-  const examined = new Set(visited);
-  while (level.length > 0) {
-    const { first, next } = await searchLevel(sources, trouble, inquiry, level, examined);
-    if (first) {
-      for (const service of [...first.through, first.service]) visited.add(service);
-      return first;
-    }
-    level = next;
-  }
-  return undefined;
-}
-
-/** Returns the dependency of one level that failed first, and the paths of the next level. */
-async function searchLevel(
-  sources: DependencySearch,
-  trouble: Trouble,
-  inquiry: Omit<Inquiry, 'service'>,
-  level: readonly Path[],
-  examined: Set<string>,
-): Promise<{ first: FailedDependency | undefined; next: Path[] }> {
-  const { catalog, reader } = sources;
-  // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
-  // explains the trouble, those of a later rank need not be read.
-  const rankOf = ({ service, link }: Path) =>
-    link ? 0 : countUp(catalog.service(service), inquiry.environment) ? 2 : 1;
-  const next: Path[] = [];
-  let first: (FailedDependency & { readonly rank: number }) | undefined;
-  for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
-    const [{ service, through }, rank] = [path, rankOf(path)];
-    if (examined.has(service) || examined.size > maxDependencies) continue;
-    if (first && first.rank < rank) break;
-    examined.add(service);
-    const { outage, timeline } = await investigate(sources, { ...inquiry, service });
-    const found = await reader.run(judgingPath(sources, trouble, path, outage));
-    if (found && (!first || isBetterCause(found, first))) first = { ...found, rank };
-    if (timeline.latest && next.length < 10 * maxDependencies)
-      next.push(...(await reader.run(findingPaths(sources, trouble, timeline.latest, [...through, service]))));
-  }
-  return { first, next };
-}
-
-/** Returns the failure of a dependency if it can explain the trouble. A dependency that a peer region served cannot. */
-function* judgingPath(
-  sources: DependencySearch,
-  trouble: Trouble,
-  { service, through, link }: Path,
-  outage: Outage | undefined,
-): Sliced<FailedDependency | undefined> {
-  if (!outage || !precedes(outage, trouble) || (link && outage.end)) return link && { service, through, link };
-  if (yield* findingServingCopy(sources, service, trouble)) return undefined;
-  const failedMs = latestMsOf(outage.loop?.latest ?? outage.loss);
-  if (followsShortly(trouble, failedMs)) return { service, through, outage };
-  if (Number.isFinite(failedMs)) sources.earlier.set(service, { failedMs, trouble });
-  return link && { service, through, link };
 }
 
 /** An outage says more than failing calls. Of two equal failures, the earlier one is the better cause. */
@@ -184,26 +173,6 @@ function countUp(service: ListedService | undefined, caller: Environment | undef
   if (!service) return 0;
   const isInPreview = caller !== undefined && isPreview(caller) && service.sizeIn(caller) > 0;
   return (isInPreview ? service.countsIn(caller) : service.countsOutsidePreviews).up;
-}
-
-/** Returns the services that an instance declares, and those at which the calls of its service have failed. */
-function* findingPaths(
-  { trail }: DependencySearch,
-  trouble: Trouble,
-  instance: InstanceHeader,
-  through: readonly string[],
-): Sliced<Path[]> {
-  const { name, metadata } = instance.registration;
-  const links = trail ? yield* trail.findingLinks(name, metadata.environment) : [];
-  const called = trail ? yield* trail.findingCalled(name, metadata.environment, trouble.earliestMs - shortlyMs) : [];
-  // Callers go around one bad instance, so it does not end their processes.
-  const isHarmless = (link: FailingLink): boolean =>
-    Boolean(trouble.loss && trail?.survivorsOf(link.callReports).length);
-  return [...new Set([...called, ...dependenciesOf(instance)])].slice(0, maxDependencies).map((service) => ({
-    service,
-    through,
-    link: links.find((link) => link.called === service && isInTime(link, trouble) && !isHarmless(link)),
-  }));
 }
 
 export function dependenciesOf(instance: InstanceHeader | undefined): readonly string[] {
@@ -229,26 +198,19 @@ function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): bool
 /** A dependency is no likely cause if the instance went on working without it for longer than about two reports. */
 function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolean {
   // A new instance may need a dependency that has long been down. For a new version, the release is then the likelier cause.
-  const startMs = Math.max(loss?.instance.registeredAtMs ?? 0, loss?.release?.event.atMs ?? 0);
+  const startMs = Math.max(loss?.instance.registeredAtMs ?? 0, loss?.release?.atMs ?? 0);
   const isOfRelease = loss?.release !== undefined && startMs - failedMs > shortlyMs;
   return !isOfRelease && earliestMs - Math.max(failedMs, startMs) <= currentMs;
 }
 
 /** Returns whether a peer region's copy of a service serves the troubled instance, and was there when the trouble began. */
-function* findingServingCopy(
-  { copies }: DependencySearch,
-  service: string,
-  { instance, latestMs }: Trouble,
-): Sliced<boolean> {
-  const caller = instance.registration.metadata.environment;
-  for (const [, catalog] of [...copies.all()]) {
-    const copied = catalog.service(service);
-    for (const copy of copied?.headers() ?? []) {
-      const isUsed =
-        !caller || isReached(copy.registration.metadata.environment, caller, (step) => !!copied?.sizeIn(step));
-      if (isUsed && isServing(copy) && copy.registeredAtMs <= latestMs) return true;
-      if (slice.isOver()) yield;
-    }
+function* findingServingCopy(sources: Sources, service: string, { instance, latestMs }: Trouble): Sliced<boolean> {
+  const caller = environmentOf(instance);
+  for (const [, copied] of [...copiesOf(sources, service)]) {
+    const isUsed = (copy: InstanceHeader) =>
+      !caller || isReached(environmentOf(copy), caller, (step) => !!copied.sizeIn(step));
+    if (yield* finding(copied.headers(), (copy) => isUsed(copy) && isServing(copy) && copy.registeredAtMs <= latestMs))
+      return true;
   }
   return false;
 }

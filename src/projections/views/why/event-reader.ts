@@ -1,14 +1,12 @@
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { serviceOf } from '../../../state/registry/catalog/packed-events.ts';
 import { type IndexRow, IndexSearch } from '../../history/event-index.ts';
 import type { History } from '../../history/history.ts';
 import { isLocalEvent, type LocalEvents } from '../../history/local-events.ts';
 
 type Events = readonly RegistryEvent[];
-
-/** 1 reads towards the present, and -1 reads into the past. */
-type Direction = 1 | -1;
 
 /** One read of the archive's index returns this many rows, which cover up to 100 events each. */
 const rowsPerRead = 400;
@@ -40,7 +38,8 @@ export interface Walk {
   readonly service?: string | undefined;
   /** The first revision to read. */
   readonly from: number;
-  readonly direction: Direction;
+  /** 1 reads towards the present, and -1 reads into the past. */
+  readonly direction: 1 | -1;
   /** The walk can end once it has passed this time. */
   readonly limitMs?: number | undefined;
   readonly budget: ReadBudget;
@@ -130,9 +129,17 @@ export class EventReader {
     return true;
   }
 
+  /** Returns the events of a walk. The walk ends early when it has `maxEvents`. */
+  async read(walk: Walk, maxEvents = Infinity): Promise<{ events: Events; isComplete: boolean }> {
+    const [batches, events] = [this.walk(walk), [] as RegistryEvent[]];
+    let step = await batches.next();
+    for (; !step.done && events.length < maxEvents; step = await batches.next()) events.push(...step.value.events);
+    return { events, isComplete: step.value === true };
+  }
+
   async *#stepInMemory(progress: Progress): Step {
-    const { service, position, direction, isPast } = progress;
-    const { events, end } = await this.run(this.#readingRecent(service, position, direction));
+    const { direction, isPast } = progress;
+    const { events, end } = await this.run(this.#readingRecent(progress));
     for (let at = 0; at < events.length; at += eventsPerBatch) {
       const batch = events.slice(at, at + eventsPerBatch);
       yield { events: batch };
@@ -147,7 +154,7 @@ export class EventReader {
 
   /** Reads one page, or skips it if the index shows that it has no event of the service. */
   async *#stepInArchive(progress: Progress): Step {
-    const { position, direction, budget, search, isPast } = progress;
+    const { service, position, direction, budget, search, isPast } = progress;
     if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
     if (!covers(progress.rows[progress.next], position)) {
       if (progress.rows.length > 0) yield { events: [], reachedMs: progress.rows[progress.next - 1]?.firstMs };
@@ -155,9 +162,10 @@ export class EventReader {
       if (progress.rows.length > 0 || ++progress.steps % 16 === 0) await this.#scheduler.next(this.#requester);
     }
     const row = progress.rows[progress.next++];
-    const page = row && !search.mayMatch(row) ? [] : await this.#read(row, position, search.names, budget);
+    const page = row && !search.mayMatch(row) ? [] : await this.#readPage(row, position, search.names, budget);
     if (!page) return false;
-    const events = page.filter((event) => this.#isAhead(event, progress));
+    const isWanted = (event: RegistryEvent) => isLocalEvent(event) && (!service || serviceOf(event) === service);
+    const events = page.filter((each) => this.#isInRange(each, position, direction) && isWanted(each));
     if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
     if (isPast(row?.firstMs ?? page[0]?.atMs)) return true;
     const [first, last] = row ? [row.firstRevision, row.lastRevision] : [page[0]?.revision, page.at(-1)?.revision];
@@ -165,13 +173,12 @@ export class EventReader {
     return undefined;
   }
 
-  /** Returns whether an event of a page belongs to the rest of a walk. */
-  #isAhead(event: RegistryEvent, { service, position, direction }: Progress): boolean {
-    const isInRange = (event.revision - position) * direction >= 0 && event.revision <= this.lastRevision;
-    return isInRange && isLocalEvent(event) && (service === undefined || event.instance.registration.name === service);
+  /** Returns whether an event belongs to the rest of a walk. */
+  #isInRange({ revision }: RegistryEvent, position: number, direction: number): boolean {
+    return (revision - position) * direction >= 0 && revision <= this.lastRevision;
   }
 
-  async #read(row: IndexRow | undefined, revision: number, names: readonly string[], budget: ReadBudget) {
+  async #readPage(row: IndexRow | undefined, revision: number, names: readonly string[], budget: ReadBudget) {
     const { client, check } = this.#requester;
     const page = await (row ? this.#archive?.pageOf(row, names, client) : this.#archive?.around(revision, client));
     check?.();
@@ -180,38 +187,28 @@ export class EventReader {
   }
 
   /** Returns events from memory, and the revision with which the walk continues after them. */
-  *#readingRecent(
-    service: string | undefined,
-    from: number,
-    direction: Direction,
-  ): Sliced<{ events: Events; end: number }> {
+  *#readingRecent({ service, position: from, direction }: Progress): Sliced<{ events: Events; end: number }> {
     const recent = this.#recent;
-    const events: RegistryEvent[] = [];
-    let end = from;
+    const isInMemory = (revision: number) => revision > recent.startRevision && revision <= this.lastRevision;
     if (service === undefined) {
-      for (
-        ;
-        end > recent.startRevision && end <= this.lastRevision && events.length < eventsPerBatch;
-        end += direction
-      ) {
+      const events: RegistryEvent[] = [];
+      let end = from;
+      for (; isInMemory(end) && events.length < eventsPerBatch; end += direction) {
         const event = recent.localAt(end);
         if (event) events.push(event);
         else if (slice.isOver()) yield;
       }
       return { events, end };
     }
-    for (const event of recent.ofService(service)) {
-      if (slice.isOver()) yield;
-      if (event.revision <= this.lastRevision && (event.revision - from) * direction >= 0) events.push(event);
-    }
+    const events = yield* filtering(recent.ofService(service), (event) => this.#isInRange(event, from, direction));
     // The memory may have dropped events during a pause. The walk then reads them from the archive.
-    if (from <= recent.startRevision) return { events: [], end };
+    if (from <= recent.startRevision) return { events: [], end: from };
     if (direction > 0) return { events: events.reverse(), end: this.lastRevision + 1 };
     return { events, end: Math.min(recent.startRevision, (events.at(-1)?.revision ?? from + 1) - 1) };
   }
 
   /** Returns rows in the order of the walk, from the row with this revision on. Pages that wait to be stored have none. */
-  async #rowsFrom(revision: number, direction: Direction): Promise<readonly IndexRow[]> {
+  async #rowsFrom(revision: number, direction: 1 | -1): Promise<readonly IndexRow[]> {
     if (revision > this.#indexedRevision) return [];
     const hasRevision = (rows: readonly IndexRow[]) =>
       revision <= (rows[0]?.lastRevision ?? 0) && revision >= (rows.at(-1)?.firstRevision ?? 0);

@@ -1,6 +1,7 @@
 /** Lists the `facts` of an explanation: the first signs of an outage, what changed before it, and what followed from it. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
+import { filtering } from '../../../shared/base/slices.ts';
 import { phrase, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { Fact, RecordedChange } from '../../../shared/model/causes/explanation.ts';
@@ -8,10 +9,9 @@ import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-eve
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isRemoval } from '../../roster/observations.ts';
-import { isInPastOf } from '../preview-boundary.ts';
+import { isInPastOf } from '../service-past.ts';
 import { continuesDrain, type Loss, nameOf } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
-import { findingLast } from './outages.ts';
 import { clauseOf, labelOf, refusalClauseOf, removalClauseOf, silenceClauseOf } from './sentences.ts';
 import type { Story } from './summary.ts';
 
@@ -54,13 +54,8 @@ export function listEarlierChanges(rows: readonly RecordedChange[], beganMs: num
   return rows.flatMap(({ at, kind, subject, service, actors: [actor] = [], text }) => {
     const isKnown = known.some((fact) => fact.at === at && fact.service === service);
     if (isKnown || Date.parse(at) > beganMs || kind === 'added' || kind === 'expected') return [];
-    return {
-      kind: 'change',
-      at,
-      ...(service && { service }),
-      ...(actor && { actor }),
-      text: kind === 'registry' ? text : `${subject}: ${text}.`,
-    };
+    const words = kind === 'registry' ? text : `${subject}: ${text}.`;
+    return { kind: 'change', at, ...(service && { service }), ...(actor && { actor }), text: words };
   });
 }
 
@@ -78,9 +73,8 @@ function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced
     !continuesDrain(each);
   const isAtSameTime = (each: RegistryEvent): boolean => each.atMs === instance.maintenance?.drainedAtMs;
   const isOwn = (each: RegistryEvent): boolean => each.instance.registration.id === instance.registration.id;
-  const beginning =
-    events[yield* findingLast(events, (each) => begins(each) && isOwn(each))] ??
-    events[yield* findingLast(events, (each) => begins(each) && isAtSameTime(each))];
+  const candidates = yield* filtering(events, begins);
+  const beginning = candidates.findLast(isOwn) ?? candidates.findLast(isAtSameTime);
   return { ...loss, event: beginning, instance: beginning?.instance ?? instance };
 }
 

@@ -1,65 +1,56 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
-import { reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import type { FailingPeriod } from '../../../shared/model/causes/call-reports.ts';
+import { reportEveryMs } from '../../../shared/model/causes/call-reports.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { CallPast } from '../verdict/call-past.ts';
 import { withRole } from '../verdict/call-texts.ts';
-import type { CallFindings } from '../verdict/calls.ts';
-import type { Records } from '../verdict/index.ts';
-import { type DependencySearch, findFailedDependencies, troubleOfCalls } from './dependencies.ts';
-import type { ReadBudget } from './event-reader.ts';
+import type { CallTrail } from './call-trail.ts';
+import { DependencySearch } from './dependencies.ts';
+import type { Sources } from './investigation.ts';
 import type { ServicePast } from './past-rosters.ts';
 import type { Guesses } from './summary.ts';
 import { shortlyMs } from './timeline.ts';
-
-export interface CallInquiry {
-  readonly records: Records;
-  readonly findings: CallFindings;
-  readonly past: ServicePast;
-  readonly verdict: Verdict;
-  readonly facts: readonly FoundFact[];
-}
 
 /** The first reports of different callers about one moment arrive this far apart. */
 const nearMs = reportEveryMs / 2;
 
 /** Returns `undefined` unless instances of the service have an alarm that no problem of their node explains. */
 export async function findCausesOfCalls(
-  sources: DependencySearch,
-  inquiry: CallInquiry,
-  budget: ReadBudget,
+  sources: Sources,
+  trail: CallTrail,
+  past: ServicePast,
+  verdict: Verdict,
+  facts: readonly FoundFact[],
 ): Promise<Guesses | undefined> {
-  const { records, findings, past, verdict, facts } = inquiry;
   const { service } = past;
-  const { instances = [], since = '' } = verdict.failing_calls ?? {};
+  const listedOf = (id: string) => sources.catalog.service(service)?.headerOf(id);
+  const { instances = [], since = '', steady = [] } = verdict.failing_calls ?? {};
   const own = facts.filter(({ environment }) => environment === verdict.environment);
-  if (instances.every((id) => isOnStatedNode(listedOf(inquiry, id), own))) return undefined;
+  if (instances.every((id) => isOnStatedNode(listedOf(id), own))) return undefined;
   const sinceMs = Date.parse(since);
-  const callReports = withRole(findings.get(service) ?? [], 'fails').filter(({ id }) => instances.includes(id));
-  const survivors = sources.trail?.survivorsOf(callReports) ?? [];
-  // What one instance suffers and its peer does not, no dependency of theirs explains.
-  const searchFrom = (ms: number) => {
-    const trouble = survivors.length > 0 ? undefined : troubleOfCalls(sources, callReports, ms);
-    return findFailedDependencies(sources, trouble, records.nowMs, budget);
-  };
+  const callReports = withRole(trail.findings.get(service) ?? [], 'fails').filter(({ id }) => instances.includes(id));
+  const survivors = trail.survivorsOf(callReports);
+  const search = new DependencySearch(sources, trail);
+  const searchFrom = (ms: number) => search.follow(search.troubleOfCalls(callReports, ms));
   let chain = await searchFrom(sinceMs);
-  const spreadMs = latestSpreadMs(inquiry, sinceMs);
+  // One instance can have failed for long before the failures spread to its siblings, with a cause of their own.
+  const old = steady.filter(({ instance }) => (listedOf(instance)?.registeredAtMs ?? sinceMs) < sinceMs);
+  const spreadMs = Math.max(sinceMs, ...old.map((each) => Date.parse(each.since)));
   if (chain.length === 0 && spreadMs > sinceMs) chain = await searchFrom(spreadMs);
   // Nothing that happened after the beginning is a suspect for it.
   const release = own
     .flatMap((fact) => fact.release ?? [])
-    .findLast(({ event: { atMs } }) => atMs <= sinceMs && sinceMs <= atMs + shortlyMs);
+    .findLast(({ atMs }) => atMs <= sinceMs && sinceMs <= atMs + shortlyMs);
   const hasVersion = ({ registration }: InstanceHeader) =>
-    registration.version === release?.event.instance.registration.version;
-  const failing = [
-    ...instances.flatMap((id) => listedOf(inquiry, id) ?? []),
-    ...listFirstFailed(inquiry, callReports, sinceMs),
-  ];
+    registration.version === release?.instance.registration.version;
+  const periods = new CallPast(sources, service, callReports).periods('instance');
+  const failing = [...instances.flatMap((id) => listedOf(id) ?? []), ...listFirstFailed(past, periods, sinceMs)];
   const isLikely = failing.every(hasVersion) && !survivors.some(hasVersion);
-  return { service, earliestMs: sinceMs, chain, earlier: sources.earlier, release: isLikely ? release : undefined };
+  return { service, earliestMs: sinceMs, chain, earlier: search.earlier, release: isLikely ? release : undefined };
 }
 
 /** A problem of one node says nothing about the calls that fail on other nodes. */
@@ -68,24 +59,8 @@ function isOnStatedNode(instance: InstanceHeader | undefined, facts: readonly Fo
   return facts.some(({ kind, subject }) => kind === 'node' && subject === node);
 }
 
-function listedOf({ records, past }: CallInquiry, id: string): InstanceHeader | undefined {
-  return records.catalog.service(past.service)?.headerOf(id);
-}
-
-/** One instance can have failed for long before the failures spread to its siblings, with a cause of their own. */
-function latestSpreadMs(inquiry: CallInquiry, sinceMs: number): number {
-  const isOld = (id: string): boolean => (listedOf(inquiry, id)?.registeredAtMs ?? sinceMs) < sinceMs;
-  const steady = inquiry.verdict.failing_calls?.steady ?? [];
-  return Math.max(sinceMs, ...steady.flatMap((each) => (isOld(each.instance) ? Date.parse(each.since) : [])));
-}
-
 /** Returns the registrations whose failures began the alarm. Some of them may be gone. */
-function listFirstFailed(
-  { records, past }: CallInquiry,
-  callReports: readonly StoredCallReport[],
-  sinceMs: number,
-): InstanceHeader[] {
-  const periods = new CallPast(records, past.service, callReports).periods('instance');
+function listFirstFailed(past: ServicePast, periods: readonly FailingPeriod[], sinceMs: number): InstanceHeader[] {
   return periods
     .filter((period) => Math.abs(period.sinceMs - sinceMs) < nearMs)
     .flatMap(

@@ -13,7 +13,7 @@ import { currentMs, isRepeated } from '../../../shared/model/causes/call-reports
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
-import { namedEnvironmentOf, type Verdict, verdictIn } from '../../../shared/model/verdict.ts';
+import { namedEnvironmentOf, verdictIn } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
@@ -34,18 +34,18 @@ import { CallTrail } from './call-trail.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
 import { makeChangeTable, type TableQuery } from './change-table.ts';
 import { judgingSuspect, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
-import { type DependencySearch, findFailedDependencies, troubleOfOutage } from './dependencies.ts';
+import { DependencySearch, troubleOfOutage } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts, listEarlierChanges } from './facts.ts';
 import { findCausesOfCalls } from './failing-calls.ts';
-import { findBootedNode, type Inquiry, type Investigation, investigate } from './investigation.ts';
+import { findBootedNode, type Inquiry, type Investigation, investigate, type Sources } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
-import { earliestMsOf, isCrash, latestMsOf, nameOf } from './losses.ts';
+import { earliestMsOf, environmentOf, isCrash, latestMsOf, nameOf } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { summaryOfNodes } from './node-cause.ts';
-import { environmentOf, type Outage } from './outages.ts';
+import type { Outage } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
-import { type Account, answerPresent, type Draft, focusing, toStatements } from './present.ts';
+import { type Account, answerPresent, type Draft, focusing, type Present, toStatements } from './present.ts';
 import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import {
@@ -62,8 +62,8 @@ import {
 import { findingDependents, findSurroundings } from './surroundings.ts';
 import { shortlyMs } from './timeline.ts';
 
-/** How much each step may read from the archive. `Budget` explains the unit. */
-const budgets = { service: 120, dependencies: 150, surroundings: 100, leaders: 50 } as const;
+/** How much may be read from the archive about the service itself. `ReadBudget` explains the unit. */
+const budgetOfService = 120;
 
 /** The state's clock advances only with entries of the log, so a time this far after it is not yet the future. */
 const clockLagMs = 60_000;
@@ -71,13 +71,8 @@ const clockLagMs = 60_000;
 /** The explanations of a member run one at a time, because each keeps pages of the archive in memory. */
 const queues = new WeakMap<History, OneAtATime>();
 
-interface Means {
-  readonly state: ProjectedState;
-  readonly history: History;
-  readonly refusals: Refusals;
-  readonly calls: CallEvidence | undefined;
-  readonly reader: EventReader;
-}
+/** Where and when a service had the problem that the table of changes is about. */
+type Problem = Omit<TableQuery, 'service' | 'first'>;
 
 /** Explains the current or latest outage of a service, or its outage at `query.at`, from the recorded history. */
 export function explain(
@@ -94,15 +89,15 @@ export function explain(
   return queue.run(requester.client, async () => {
     await scheduler.next(requester);
     const reader = new EventReader(history, scheduler, requester);
-    const draft = await explainNow({ state, history, refusals, calls, reader }, query);
+    const { catalog, copies, rosters, position } = state;
+    const recorded = { catalog, copies, rosters, clusterEvents: state.clusterEvents(), nowMs: position.wallMs };
+    const draft = await explainNow({ ...recorded, history: history.recent, refusals, calls, reader, state }, query);
     return { service: query.service, summary: joinPhrases(draft.statements).text, ...draft };
   });
 }
 
-async function explainNow(means: Means, query: WhyQuery): Promise<Draft> {
-  const { state, reader } = means;
-  const { service } = query;
-  const nowMs = state.position.wallMs;
+async function explainNow(sources: Sources, query: WhyQuery): Promise<Draft> {
+  const [{ reader, nowMs }, { service }] = [sources, query];
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
   const { startMs } = reader.start;
   if (atMs !== undefined && atMs < startMs - 1_000) {
@@ -116,42 +111,29 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Draft> {
     atMs: isFuture ? undefined : atMs,
     environment: query.environment as Environment | undefined,
     revision: atMs === undefined || isFuture ? reader.lastRevision : await reader.revisionAt(atMs),
-    budget: { left: budgets.service },
-    expectations: state.clusterEvents().filter((each) => each.type === 'expected' && each.service === service),
+    budget: { left: budgetOfService },
   };
   const explanation =
     inquiry.atMs === undefined
-      ? await addPreviewLoss(means, inquiry, await explainPresent(means, inquiry))
-      : await explainPast(means, inquiry);
+      ? await addPreviewLoss(sources, inquiry, await explainPresent(sources, inquiry))
+      : await explainPast(sources, inquiry);
   if (!isFuture) return explanation;
   const note = phrase`${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
   return { ...explanation, statements: [...toStatements('history', [note]), ...explanation.statements] };
 }
 
-async function explainPresent(means: Means, inquiry: Inquiry): Promise<Draft> {
-  const { state, history, refusals, calls, reader } = means;
-  const { catalog, copies, rosters } = state;
+async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft> {
+  const { catalog, rosters, reader } = sources;
   const { service, nowMs, environment } = inquiry;
-  const clusterEvents = state.clusterEvents();
-  const records = {
-    catalog,
-    copies,
-    rosters,
-    refusals,
-    calls,
-    clusterEvents,
-    history: history.recent,
-    nowMs,
-  };
-  const verdicts = new Verdicts(records);
-  const source = new Facts(records, verdicts);
+  const verdicts = new Verdicts(sources);
+  const source = new Facts(sources, verdicts);
   const verdict = verdictIn(await reader.run(verdicts.judging(service)), environment);
   if (standsForNodes(service) && !nodesIn(catalog)[Symbol.iterator]().next().done) {
     const summary = summaryOfNodes(worstNodeProblems(await reader.run(source.hosts.listingNodeProblems())));
     return { statements: toStatements('history', [summary]), verdict, facts: [], affected: [] };
   }
   const focused = { ...(await reader.run(focusing(catalog, verdict, inquiry))), rosters: rosters.of(service) };
-  const investigation = await investigate({ catalog, reader }, focused);
+  const investigation = await investigate(sources, focused);
   const facts = distinctFacts(await reader.run(source.listing(service, verdict, investigation.past.events)));
   const { outage, hasLater } = investigation;
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
@@ -159,41 +141,24 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Draft> {
   const isOfLoop = loops.some((series) => isFlapping(series) && series.sinceMs <= (outage?.end?.atMs ?? nowMs));
   // A problem of the present is not explained by an outage that is over, unless that outage is part of a crash loop.
   const isRelevant = lasts || hasLater || !verdict.needs_attention || isOfLoop;
-  const findings = await reader.run(verdicts.findingCalls());
-  const trail = new CallTrail(records, findings);
+  const trail = new CallTrail(sources, await reader.run(verdicts.findingCalls()));
   const ofOutage: Account =
     outage && isRelevant
-      ? await explainOutage(means, inquiry, investigation, outage, facts, lasts || isOfLoop ? trail : undefined)
-      : await reader.run(explainingNoOutage(catalog, focused, investigation, clusterEvents, verdict));
-  const ofCalls = { records, findings, past: investigation.past, verdict, facts };
-  const guesses = lasts
-    ? undefined
-    : await findCausesOfCalls(searchOf(means, trail), ofCalls, { left: budgets.dependencies });
-  const account = guesses ? addGuesses(ofOutage, guesses, records) : ofOutage;
-  const pastCalls = await reader.run(findingPastCalls(records, service, environment));
-  const hasPastCalls = pastCalls.length > 0;
-  const present = {
-    records,
-    verdict,
-    facts,
-    claims: state.claims,
-    inquiry,
-    investigation,
-    lasts,
-    hasPastCalls,
-  };
-  const current = locateCurrentProblem(verdict, facts, nowMs, lasts || isOfLoop ? outage : undefined);
-  const ended = current ? undefined : locateFailedCalls(calls, inquiry, outage);
-  return complete(means, inquiry, investigation, current ?? ended ?? locateOutage(outage), {
+      ? await explainOutage(sources, inquiry, investigation, outage, facts, lasts || isOfLoop ? trail : undefined)
+      : await reader.run(explainingNoOutage(sources, focused, investigation, verdict));
+  const guesses = lasts ? undefined : await findCausesOfCalls(sources, trail, investigation.past, verdict, facts);
+  const account = guesses ? addGuesses(ofOutage, guesses, sources) : ofOutage;
+  const pastCalls = await reader.run(findingPastCalls(sources, service, environment));
+  const present = { ...sources, verdict, facts, inquiry, investigation, lasts, hasPastCalls: pastCalls.length > 0 };
+  const current = locateCurrentProblem(present, lasts || isOfLoop ? outage : undefined);
+  const ended = current ? undefined : locateFailedCalls(sources.calls, inquiry, outage);
+  return complete(sources, inquiry, investigation.past, current ?? ended ?? locateOutage(outage), {
     ...answerPresent(present, { ...account, history: [...account.history, ended?.sentence] }),
     facts: [...account.facts, ...pastCalls.map(({ at, text }): Fact => ({ kind: 'effect', service, at, text }))],
     verdict,
     ...(facts.length > 0 && { current_facts: facts.map(toServiceFact) }),
   });
 }
-
-/** Where and when a service had the problem that the table of changes is about. */
-type Problem = Omit<TableQuery, 'service' | 'clusterEvents' | 'first'>;
 
 function locateOutage(outage: Outage | undefined): Problem | undefined {
   if (!outage) return undefined;
@@ -223,12 +188,7 @@ function locateFailedCalls(calls: CallEvidence | undefined, { service, environme
 }
 
 /** @param outage is given only if it is part of the current problem */
-function locateCurrentProblem(
-  verdict: Verdict,
-  facts: readonly FoundFact[],
-  nowMs: number,
-  outage?: Outage,
-): Problem | undefined {
+function locateCurrentProblem({ verdict, facts, nowMs }: Present, outage?: Outage): Problem | undefined {
   const own = facts.filter(({ environment }) => environment === verdict.environment);
   const ofOutage = locateOutage(outage);
   const spreads = verdict.failing_calls?.steady?.map(({ since }) => Date.parse(since)) ?? [];
@@ -242,26 +202,21 @@ function locateCurrentProblem(
 }
 
 /** If a preview has lost its last instance, the explanation begins with that loss, and the report on its base follows. */
-async function addPreviewLoss(means: Means, inquiry: Inquiry, ofBase: Draft): Promise<Draft> {
+async function addPreviewLoss(sources: Sources, inquiry: Inquiry, ofBase: Draft): Promise<Draft> {
   const { verdict, current_facts = [], leaders } = ofBase;
   const { service, environment } = inquiry;
   if (!verdict || !fallsBack(verdict, environment)) return ofBase;
-  const { state, reader } = means;
-  const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgets.service } };
-  const investigation = await investigate({ catalog: state.catalog, reader }, own);
+  const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgetOfService } };
+  const investigation = await investigate(sources, own);
   const { outage, past } = investigation;
-  const listed = state.catalog.service(service);
-  const loss = await reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict, listed));
+  const listed = sources.catalog.service(service);
+  const loss = await sources.reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict, listed));
   if (!loss) return ofBase;
-  const account = outage && (await explainOutage(means, inquiry, investigation, outage, [], undefined));
+  const account = outage && (await explainOutage(sources, inquiry, investigation, outage));
   const { period: _, history: _history, guesses = [], ...found } = account ?? { ...ofBase, history: [] };
   const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...ofBase.statements];
   const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };
-  return { ...(await addChanges(means, past, locateOutage(outage), draft)), ...(leaders && { leaders }) };
-}
-
-function searchOf({ state: { catalog, copies }, reader }: Means, trail: CallTrail | undefined): DependencySearch {
-  return { catalog, reader, copies, trail, earlier: new Map() };
+  return { ...(await addChanges(sources, past, locateOutage(outage), draft)), ...(leaders && { leaders }) };
 }
 
 /** The guesses are about failing calls, and the account can be about an earlier outage. */
@@ -271,26 +226,21 @@ function addGuesses(account: Account, guesses: Guesses, registry: RegistryFacts)
   return sentences.length > 0 ? { ...account, ...ofCalls, guesses: sentences } : account;
 }
 
-async function explainPast(means: Means, inquiry: Inquiry): Promise<Draft> {
-  const { state, reader } = means;
-  const investigation = await investigate({ catalog: state.catalog, reader }, inquiry);
-  const { outage, timeline } = investigation;
-  const {
-    period,
-    history,
-    guesses = [],
-    ...found
-  } = outage
-    ? await explainOutage(means, inquiry, investigation, outage, [], undefined)
-    : await reader.run(explainingNoOutage(state.catalog, inquiry, investigation, state.clusterEvents(), undefined));
+async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
+  const { catalog, reader } = sources;
+  const investigation = await investigate(sources, inquiry);
+  const { outage, timeline, past } = investigation;
+  const account = outage
+    ? await explainOutage(sources, inquiry, investigation, outage)
+    : await reader.run(explainingNoOutage(sources, inquiry, investigation));
+  const { period, history, guesses = [], ...found } = account;
   const { serving, usual } = timeline.census;
   const count = `${usual > serving ? `${serving} of ` : ''}${counted(Math.max(usual, serving), 'instance')}`;
   // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
-  const calls = means.calls && { ...means.calls, nowMs: Number.POSITIVE_INFINITY };
-  const { catalog } = state;
+  const calls = sources.calls && { ...sources.calls, nowMs: Number.POSITIVE_INFINITY };
   const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, inquiry.environment));
   const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
-  const ofCalls = outage ? undefined : locateFailedCalls(means.calls, inquiry);
+  const ofCalls = outage ? undefined : locateFailedCalls(sources.calls, inquiry);
   const statements = toStatements('history', [
     ofCalls?.sentence,
     period && phrase`${inquiry.service} ${period}`,
@@ -302,40 +252,35 @@ async function explainPast(means: Means, inquiry: Inquiry): Promise<Draft> {
   // Without an outage, the table has the changes that came shortly before the time of the question.
   const { atMs = 0, environment } = inquiry;
   const problem = locateOutage(outage) ?? ofCalls ?? { environment, callers: [], beginnings: [atMs], untilMs: atMs };
-  return complete(means, inquiry, investigation, problem, { ...found, statements });
+  return complete(sources, inquiry, past, problem, { ...found, statements });
 }
 
 /** Adds the table of changes, the leaders, and the latest uses of `expect`. */
 async function complete(
-  means: Means,
+  sources: Sources,
   inquiry: Inquiry,
-  { past }: Investigation,
+  past: ServicePast,
   problem: Problem | undefined,
   draft: Draft,
-): Promise<Draft> {
-  const { reader, state } = means;
+) {
   const { service, environment } = inquiry;
-  const leaders = await findLeaders(reader, inquiry, past, state, { left: budgets.leaders });
+  const leaders = await findLeaders(sources, inquiry, past);
   const stated = past.expectations
     .filter((each) => !environment || each.environment === environment)
     .slice(-3)
     .map(({ at, actor, text }): Fact => ({ kind: 'change', at, service, ...(actor && { actor }), text }));
-  const answer = await addChanges(means, past, problem, { ...draft, facts: [...draft.facts, ...stated] });
+  const answer = await addChanges(sources, past, problem, { ...draft, facts: [...draft.facts, ...stated] });
   return { ...answer, ...(leaders.length > 0 && { leaders }) };
 }
 
-async function addChanges(means: Means, past: ServicePast, problem: Problem | undefined, draft: Draft): Promise<Draft> {
-  const { state, history, calls, reader } = means;
-  const { catalog } = state;
-  const trail = new CallTrail({ catalog, calls, history: history.recent }, new Map());
+async function addChanges(
+  sources: Sources,
+  past: ServicePast,
+  problem: Problem | undefined,
+  draft: Draft,
+): Promise<Draft> {
   const table =
-    problem &&
-    (await makeChangeTable({ catalog, reader }, trail, {
-      ...problem,
-      service: past.service,
-      first: past.events[0],
-      clusterEvents: state.clusterEvents(),
-    }));
+    problem && (await makeChangeTable(sources, { ...problem, service: past.service, first: past.events[0] }));
   const earlier = listEarlierChanges(table?.changes ?? [], Math.min(...(problem?.beginnings ?? [])), draft.facts);
   const facts = [...earlier, ...draft.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
   return { ...draft, facts, ...table };
@@ -343,18 +288,16 @@ async function addChanges(means: Means, past: ServicePast, problem: Problem | un
 
 /** @param trail is given only if the outage is the trouble that the current facts describe */
 async function explainOutage(
-  means: Means,
+  sources: Sources,
   { atMs, environment }: Inquiry,
   { past, searchedMs, hasLater }: Investigation,
   outage: Outage,
-  facts: readonly FoundFact[],
-  trail: CallTrail | undefined,
+  facts: readonly FoundFact[] = [],
+  trail?: CallTrail,
 ): Promise<Account> {
-  const { state, reader, refusals } = means;
   const isPresent = trail !== undefined;
-  const registry = { clusterEvents: state.clusterEvents(), refusals };
   const { loss, begin, end } = outage;
-  const story = await findCauses(searchOf(means, trail), { outage, facts, ...registry }, state.position.wallMs);
+  const story = await findCauses(sources, outage, facts, trail);
   const { own, affected } = story;
   // The current facts show only the crash, and not the reboot behind it.
   const isReboot = own.cause === 'node' && loss.kind === 'crash';
@@ -367,26 +310,21 @@ async function explainOutage(
       ...describeOutage(story, !isPresent),
       hasLater && !end && 'The service has too many later changes to find the end of this outage.',
     ],
-    guesses: [describeOtherFailures(story), ...describeGuesses(story, registry)],
+    guesses: [describeOtherFailures(story), ...describeGuesses(story, sources)],
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
     ...(own.cause && (loss.event || own.refusal) && { cause: own.cause }),
     ...listLikelyCauses(story),
-    facts: await reader.run(collectingFacts(story, past.events)),
+    facts: await sources.reader.run(collectingFacts(story, past.events)),
     affected: affected.map(nameOf).sort(),
   };
 }
 
 /** Finds what was recorded about an outage, and judges each suspect. */
-async function findCauses(
-  sources: DependencySearch,
-  known: RegistryFacts & Pick<Story, 'outage' | 'facts'>,
-  nowMs: number,
-): Promise<Story> {
-  const [{ reader, catalog }, { outage, facts }] = [sources, known];
-  const { loss } = outage;
-  const own = ownCauseOf(outage, known, await findBootedNode(reader, loss));
-  const around = await findSurroundings(sources, outage, { left: budgets.surroundings });
+async function findCauses(sources: Sources, outage: Outage, facts: Story['facts'], trail?: CallTrail): Promise<Story> {
+  const [{ reader, catalog, clusterEvents, refusals }, { loss }] = [sources, outage];
+  const own = ownCauseOf(loss, sources, await findBootedNode(reader, loss));
+  const around = await findSurroundings(sources, outage);
   const { affected, together, dependents } = around;
   const isLikely = (suspect: Suspect) => reader.run(judgingSuspect(suspect, outage, together));
   const gap = own.gap && (await isLikely(ofRegistry(own.gap, dependents))) ? own.gap : undefined;
@@ -397,28 +335,25 @@ async function findCauses(
   );
   // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
   const isOwn = own.refusal || own.cause === 'node' || silence?.host || hasFailedNode;
-  const trouble = isOwn ? undefined : troubleOfOutage(outage);
-  const failedFirst = await findFailedDependencies(sources, trouble, nowMs, { left: budgets.dependencies });
+  const search = new DependencySearch(sources, trail);
+  const failedFirst = await search.follow(isOwn ? undefined : troubleOfOutage(outage));
   const root = failedFirst.at(-1);
   const isOfDependency =
     root &&
     !silence?.others.includes(root.service) &&
-    !(root.outage && sharesMassSilence(loss, root.outage.loss, known.clusterEvents)) &&
+    !(root.outage && sharesMassSilence(loss, root.outage.loss, clusterEvents)) &&
     (await isLikely(
       ofDependency(loss, root, await reader.run(findingDependents(catalog, root.service, around.failures))),
     ));
   const isOfRelease = loss.release && !isOwn && !silence && (await isLikely(ofRelease(loss, loss.release, dependents)));
-  return {
-    ...known,
+  const guesses: Guesses = {
     service: nameOf(loss),
     earliestMs: earliestMsOf(loss),
-    own,
-    affected,
-    together,
     gap,
     chain: isOfDependency ? failedFirst : [],
-    earlier: sources.earlier,
+    earlier: search.earlier,
     release: isOfRelease ? loss.release : undefined,
-    silence: isOfDependency ? undefined : silence,
   };
+  const surroundings = { affected, together, silence: isOfDependency ? undefined : silence };
+  return { ...guesses, ...surroundings, clusterEvents, refusals, outage, facts, own };
 }

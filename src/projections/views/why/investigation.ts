@@ -1,13 +1,16 @@
 import { collecting } from '../../../shared/base/lazy-list.ts';
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
+import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
-import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isOfOtherBoot } from '../../../state/registry/drains/hosted-drains.ts';
 import { bootedHostsOf } from '../../roster/observations.ts';
+import type { ProjectedState } from '../../roster/projected-state.ts';
 import { lapseMs } from '../../roster/roster.ts';
-import type { EventReader, ReadBudget } from './event-reader.ts';
+import type { Records } from '../verdict/index.ts';
+import type { EventReader, ReadBudget, Walk } from './event-reader.ts';
 import { earliestMsOf, type Loss } from './losses.ts';
 import { type FoundOutage, findingOutage, isPassing, type Outage, type OutageQuery } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
@@ -21,9 +24,12 @@ const bootsBudget = 10;
 /** Missing heartbeats are normally noticed within this time. */
 export const noticeMs = 120_000;
 
-export interface Sources {
-  readonly catalog: ReadonlyCatalog;
+/** Everything that one explanation reads. */
+export interface Sources extends Records {
+  readonly refusals: Refusals;
+  readonly clusterEvents: readonly ClusterEvent[];
   readonly reader: EventReader;
+  readonly state: Pick<ProjectedState, 'claims' | 'position'>;
 }
 
 export interface Inquiry extends OutageQuery {
@@ -31,8 +37,6 @@ export interface Inquiry extends OutageQuery {
   /** The revision at `atMs`, or the last revision. */
   readonly revision: number;
   readonly budget: ReadBudget;
-  /** The uses of `expect` for the service. */
-  readonly expectations?: readonly ClusterEvent[];
   /** Events outside these times are not needed. */
   readonly fromMs?: number | undefined;
   readonly untilMs?: number | undefined;
@@ -57,8 +61,8 @@ class Cursor {
   #isOver = false;
   readonly #walk: ReturnType<EventReader['walk']>;
 
-  constructor(walk: ReturnType<EventReader['walk']>) {
-    this.#walk = walk;
+  constructor(reader: EventReader, walk: Walk) {
+    this.#walk = reader.walk(walk);
   }
 
   get canContinue(): boolean {
@@ -91,14 +95,14 @@ class Cursor {
 }
 
 /** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
-export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
-  const { service, revision, budget, atMs, nowMs, expectations = [] } = inquiry;
+export async function investigate(sources: Sources, inquiry: Inquiry): Promise<Investigation> {
+  const { catalog, reader, clusterEvents } = sources;
+  const { service, revision, budget, atMs, nowMs, isForDependent } = inquiry;
+  const stated = clusterEvents.filter((each) => each.type === 'expected' && each.service === service);
   const unread = catalog.service(service)?.sorted() ?? [];
   let listed: readonly Instance[] | undefined;
-  const earlier = new Cursor(reader.walk({ service, budget, from: revision, direction: -1, limitMs: inquiry.fromMs }));
-  const later = new Cursor(
-    reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
-  );
+  const earlier = new Cursor(reader, { service, budget, from: revision, direction: -1, limitMs: inquiry.fromMs });
+  const later = new Cursor(reader, { service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs });
   const askedMs = atMs ?? nowMs;
   // The events between these times are needed. Each replay corrects both times.
   let [fromMs, untilMs] = [askedMs - leadMsOf(inquiry), askedMs + noticeMs];
@@ -115,14 +119,15 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     listed ??= await reader.run(collecting([unread]));
     const isAllRead = later.isComplete && inquiry.untilMs === undefined;
     const readRevision = isAllRead ? reader.lastRevision : await revisionBefore(reader, later.reachedMs, revision);
+    const isRead = (ms: number): boolean => searchedMs <= ms && ms <= known.untilMs;
     const past: ServicePast = {
       ...known,
       ...(await reader.run(reconstructing(events, listed, readRevision))),
-      boots: inquiry.isForDependent ? [] : await readBoots(reader, events, known.untilMs),
-      expectations: expectations.filter(({ at }) => searchedMs <= Date.parse(at) && Date.parse(at) <= known.untilMs),
+      boots: isForDependent ? [] : await readBoots(reader, events, known.untilMs),
+      expectations: stated.filter(({ at }) => !isForDependent && isRead(Date.parse(at))),
     };
     const { outage, timeline } = await reader.run(findingOutage(past, inquiry));
-    [fromMs, untilMs] = findNeededTimes(inquiry, past, outage, earlier.events.length > 0);
+    [fromMs, untilMs] = findNeededTimes(inquiry, past, outage);
     if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
     if (later.canContinue && needsLater(later.reachedMs)) continue;
     return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
@@ -133,17 +138,12 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
 const leadMsOf = ({ isForDependent }: Inquiry): number => 2 * (isForDependent ? shortlyMs : lapseMs);
 
 /** Returns the times between which the events are needed, given what a replay has found so far. */
-function findNeededTimes(
-  inquiry: Inquiry,
-  past: ServicePast,
-  outage: Outage | undefined,
-  hasEarlierEvents: boolean,
-): [number, number] {
+function findNeededTimes(inquiry: Inquiry, past: ServicePast, outage: Outage | undefined): [number, number] {
   const { atMs, nowMs } = inquiry;
   const askedMs = atMs ?? nowMs;
   // The latest outage can be of any age, so the search for it goes on until it finds a real one. A service that had
   // no instance at the time of the question may have lost its last one long before.
-  const isKnown = past.initial.length > 0 || hasEarlierEvents;
+  const isKnown = past.initial.length > 0 || (past.events[0]?.revision ?? Infinity) <= inquiry.revision;
   const isFound = atMs === undefined ? outage && (outage.isCurrent || !isPassing(outage.loss)) : isKnown;
   const signsMs = outage ? Math.min(outage.begin?.atMs ?? -Infinity, earliestMsOf(outage.loss)) : askedMs;
   const endMs = outage ? (outage.end?.atMs ?? Infinity) : askedMs;
@@ -163,17 +163,13 @@ async function readBoots(reader: EventReader, events: readonly RegistryEvent[], 
   if (!stops[0]) return [];
   const limitMs = Math.min(untilMs, (stops.at(-1)?.atMs ?? 0) + shortlyMs);
   const walk = { service: agentService, from: stops[0].revision, limitMs, budget: { left: bootsBudget } };
-  const boots: RegistryEvent[] = [];
-  for await (const batch of reader.walk({ ...walk, direction: 1 }))
-    boots.push(...batch.events.filter((event) => event.atMs <= limitMs && bootedHostsOf(event).length > 0));
-  return boots;
+  const read = await reader.read({ ...walk, direction: 1 });
+  return reader.run(filtering(read.events, (event) => event.atMs <= limitMs && bootedHostsOf(event).length > 0));
 }
 
 /** Returns the node of a crashed instance if that node has booted between the registration and the report of the crash. */
-export async function findBootedNode(
-  reader: EventReader,
-  { kind, instance, event }: Loss,
-): Promise<string | undefined> {
+export async function findBootedNode(reader: EventReader, loss: Loss): Promise<string | undefined> {
+  const { kind, instance, event } = loss;
   const node = nodeNameOf(instance.registration);
   if (kind !== 'crash' || !event || node === undefined) return undefined;
   const limitMs = event.atMs - noticeMs;
@@ -182,8 +178,8 @@ export async function findBootedNode(
     bootedHostsOf(each).includes(node.toLowerCase()) &&
     isOfOtherBoot(instance, each.instance.registration);
   const walk = { service: agentService, from: event.revision, limitMs, budget: { left: bootsBudget } };
-  for await (const batch of reader.walk({ ...walk, direction: -1 })) if (batch.events.some(isBoot)) return node;
-  return undefined;
+  const { events } = await reader.read({ ...walk, direction: -1 });
+  return (await reader.run(finding(events, isBoot))) && node;
 }
 
 /**
@@ -196,17 +192,9 @@ function* reconstructing(
   listed: readonly Instance[],
   revision: number,
 ): Sliced<Pick<ServicePast, 'initial' | 'unseen'>> {
-  const seen = new Set<string>();
-  const initial: Instance[] = [];
-  for (const { instance, previous } of events) {
-    if (slice.isOver()) yield;
-    if (previous && !seen.has(instance.registration.id)) initial.push(previous);
-    seen.add(instance.registration.id);
-  }
-  for (const instance of listed) {
-    if (slice.isOver()) yield;
-    if (instance.revision <= revision && !seen.has(instance.registration.id)) initial.push(instance);
-  }
+  const byId = yield* groupingBy(events, ({ instance }) => instance.registration.id);
+  const unchanged = yield* filtering(listed, (each) => each.revision <= revision && !byId.has(each.registration.id));
+  const initial = [...byId.values()].flatMap(([own]) => own?.previous ?? []).concat(unchanged);
   const [first] = events;
   if (first?.serviceSize === undefined) return { initial, unseen: 0 };
   const growth = { registered: 1, deregistered: -1, expired: -1, status: 0, updated: 0 }[first.type];

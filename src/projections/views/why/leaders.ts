@@ -1,6 +1,6 @@
 /** This file says which instance leads a service, and why. A change of the leader alone is no outage. */
 
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { joinPhrases, type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { Leadership } from '../../../shared/model/causes/explanation.ts';
@@ -10,18 +10,16 @@ import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.t
 import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
-import type { RegistryState } from '../../../state/registry/registry-state.ts';
 import { isRemoval } from '../../roster/observations.ts';
-import type { EventReader, ReadBudget } from './event-reader.ts';
-import type { Inquiry } from './investigation.ts';
-import { kindOfChange } from './losses.ts';
-import { environmentOf } from './outages.ts';
+import type { Inquiry, Sources } from './investigation.ts';
+import { environmentOf, idOf, kindOfChange } from './losses.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { clauseOf, labelOf, listOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The search for the last change of a leader reads at most this many events beyond those of the outage. */
 const maxEvents = 5_000;
+const budgetOfSearch = 50;
 
 /** A change with which an instance was elected, or lost its place. */
 interface Change {
@@ -34,64 +32,47 @@ interface Change {
 /** The candidates of one environment at the time of the question. */
 interface Group {
   /** It is absent if none of the candidates names an environment. */
-  environment: string | undefined;
+  readonly environment: string | undefined;
   readonly candidates: Instance[];
-  leader?: Instance;
+  readonly leader: Instance | undefined;
   /** The last change of the leader up to that time. */
   last?: Change;
 }
 
-interface Groups {
-  readonly byElection: ReadonlyMap<string | undefined, Group>;
-  /** Returns the election in which an instance takes part. */
-  keyOf(instance: Instance): string | undefined;
-}
+/** Returns the election in which an instance takes part. */
+type KeyOf = (instance: Instance) => string | undefined;
+type Groups = ReadonlyMap<string | undefined, Group>;
 
 /** Returns the leader of each environment that has candidates at the time of the question. */
-export async function findLeaders(
-  reader: EventReader,
-  inquiry: Inquiry,
-  past: ServicePast,
-  state: Pick<RegistryState, 'clusterEvents' | 'position'>,
-  budget: ReadBudget,
-): Promise<readonly Leadership[]> {
+export async function findLeaders(sources: Sources, inquiry: Inquiry, past: ServicePast): Promise<Leadership[]> {
+  const { reader, state, clusterEvents } = sources;
   const { service, revision } = inquiry;
   const isMerged = state.position.has.mergedElections;
   const keyOf = (instance: Instance) => (isMerged ? electionOf(environmentOf(instance)) : environmentOf(instance));
   const groups = await reader.run(groupingCandidates(past, inquiry, keyOf));
-  const isComplete = () => [...groups.byElection.values()].every(({ last }) => last);
-  if (groups.byElection.size === 0) return [];
-  await reader.run(notingLastChanges(groups, past.events.toReversed(), revision));
+  const isComplete = () => [...groups.values()].every(({ last }) => last);
+  if (groups.size === 0) return [];
+  await reader.run(notingLastChanges(groups, keyOf, past.events.filter((each) => each.revision <= revision).reverse()));
   const from = Math.min(revision, (past.events[0]?.revision ?? Number.POSITIVE_INFINITY) - 1);
-  const batches = reader.walk({ service, budget, from, direction: -1 });
+  const batches = reader.walk({ service, budget: { left: budgetOfSearch }, from, direction: -1 });
   for (let read = 0; read < maxEvents && !isComplete(); ) {
     const step = await batches.next();
     if (step.done) break;
     read += step.value.events.length;
-    await reader.run(notingLastChanges(groups, step.value.events, revision));
+    await reader.run(notingLastChanges(groups, keyOf, step.value.events));
   }
   const askedMs = inquiry.atMs ?? inquiry.nowMs;
-  const isAfterRestore = state
-    .clusterEvents()
-    .some(
-      (event) => event.type === 'restored' && event.revision <= revision && askedMs - Date.parse(event.at) < shortlyMs,
-    );
+  const restores = clusterEvents.filter((event) => event.type === 'restored' && event.revision <= revision);
+  const isAfterRestore = restores.some(({ at }) => askedMs - Date.parse(at) < shortlyMs);
   const circumstances = { isPast: inquiry.atMs !== undefined, isPartial: past.unseen > 0, isAfterRestore };
   const leaders: Leadership[] = [];
-  for (const group of groups.byElection.values()) leaders.push(await reader.run(describing(group, circumstances)));
+  for (const group of groups.values()) leaders.push(await reader.run(describing(group, circumstances)));
   return leaders.sort((one, other) => (one.environment ?? '').localeCompare(other.environment ?? ''));
 }
 
-function* groupingCandidates(
-  { initial, events }: ServicePast,
-  inquiry: Inquiry,
-  keyOf: Groups['keyOf'],
-): Sliced<Groups> {
-  const candidates = new Map<string, Instance>();
-  for (const instance of initial) {
-    if (slice.isOver()) yield;
-    if (instance.registration.candidate) candidates.set(instance.registration.id, instance);
-  }
+function* groupingCandidates({ initial, events }: ServicePast, inquiry: Inquiry, keyOf: KeyOf): Sliced<Groups> {
+  const first = yield* filtering(initial, ({ registration }) => registration.candidate);
+  const candidates = new Map(first.map((instance) => [idOf(instance), instance]));
   for (const event of events) {
     if (slice.isOver()) yield;
     if (event.revision > inquiry.revision) break;
@@ -100,25 +81,20 @@ function* groupingCandidates(
     else candidates.delete(id);
   }
   const groups = new Map<string | undefined, Group>();
-  for (const candidate of candidates.values()) {
-    if (slice.isOver()) yield;
-    const key = keyOf(candidate);
+  for (const [key, own] of yield* groupingBy(candidates.values(), keyOf)) {
     if (inquiry.environment && key !== inquiry.environment) continue;
-    const group = groups.get(key) ?? { environment: undefined, candidates: [] };
-    groups.set(key, group);
-    group.environment ??= environmentOf(candidate);
-    group.candidates.push(candidate);
-    if (candidate.leaderToken !== undefined) group.leader = candidate;
+    const leader = own.findLast(({ leaderToken }) => leaderToken !== undefined);
+    groups.set(key, { environment: own.map(environmentOf).find(Boolean), candidates: own, leader });
   }
-  return { byElection: groups, keyOf };
+  return groups;
 }
 
 /** @param events have the latest event first */
-function* notingLastChanges(groups: Groups, events: readonly RegistryEvent[], revision: number): Sliced<void> {
+function* notingLastChanges(groups: Groups, keyOf: KeyOf, events: readonly RegistryEvent[]): Sliced<void> {
   for (const event of events) {
     if (slice.isOver()) yield;
-    const change = event.revision <= revision ? changeIn(event) : undefined;
-    const group = change && groups.byElection.get(groups.keyOf(change.instance));
+    const change = changeIn(event);
+    const group = change && groups.get(keyOf(change.instance));
     if (!change || !group) continue;
     // An upgrade can merge two elections, so the changes of a second leader can follow the election of the present one.
     const { id } = (group.leader ?? change.instance).registration;
@@ -156,7 +132,7 @@ function* describing(group: Group, circumstances: Circumstances): Sliced<Leaders
   }
   if (isPartial && !change)
     return { ...known, text: `The changes that were read do not show which instance led${where}.` };
-  const obstacle = !isPartial && obstacleOf(yield* countingChances(candidates), change, circumstances);
+  const obstacle = !isPartial && obstacleOf(yield* groupingBy(candidates, chanceOf), change, circumstances);
   return { ...known, ...joinPhrases([describeVacancy(change, scope, isPast), obstacle]) };
 }
 
@@ -164,7 +140,7 @@ function* describing(group: Group, circumstances: Circumstances): Sliced<Leaders
 function describeLeader(leader: Instance, election: Change | undefined, scope: Phrase, isPast: boolean): Phrase {
   const verb = isPast ? (election ? 'had been' : 'was') : election ? 'has been' : 'is';
   const reason = election
-    ? electionSentenceOf(election.event)
+    ? `It was ${shortLine(election.event.reason ?? 'elected', 2 * maxReasonCharacters)}.`
     : 'Its election is older than the changes that were read.';
   return phrase`Instance ${labelOf(leader)} ${verb} the leader${scope}, with the fencing token ${leader.leaderToken}. ${reason}`;
 }
@@ -172,19 +148,6 @@ function describeLeader(leader: Instance, election: Change | undefined, scope: P
 function describeVacancy(loss: Change | undefined, scope: Phrase, isPast: boolean): Phrase {
   if (!loss) return phrase`No instance ${isPast ? 'led' : 'leads'}${scope}.`;
   return phrase`No instance ${isPast ? 'had led' : 'has led'}${scope}, when ${lossClauseOf(loss)}.`;
-}
-
-function* countingChances(candidates: readonly Instance[]): Sliced<Counts> {
-  const counts = { eligible: 0, draining: 0, unhealthy: 0, unknown: 0 };
-  for (const candidate of candidates) {
-    if (slice.isOver()) yield;
-    counts[chanceOf(candidate)]++;
-  }
-  return counts;
-}
-
-function electionSentenceOf({ reason = 'elected' }: RegistryEvent): string {
-  return `It was ${shortLine(reason, 2 * maxReasonCharacters)}.`;
 }
 
 /** Tests whether a change ended a leadership and did nothing else, as a resignation and a restore do. */
@@ -203,13 +166,14 @@ function lossClauseOf(loss: Change): Wording {
   if (reason?.kind === 'resigned') return `${subject} resigned`;
   if (reason?.kind === 'registry-restored') return 'the registry was restored';
   const kind = kindOfChange(event);
-  return kind ? clauseOf({ kind, instance, event, release: undefined }) : `${subject} lost its place`;
+  return kind ? clauseOf({ kind, instance, event }) : `${subject} lost its place`;
 }
 
-type Counts = Readonly<Record<'eligible' | 'draining' | 'unhealthy' | 'unknown', number>>;
+const obstacles = ['draining', 'unhealthy', 'unknown'] as const;
+type Chance = 'eligible' | (typeof obstacles)[number];
 
 /** An election needs an observed status, so a candidate that is only presumed to be up cannot lead. */
-function chanceOf(candidate: Instance): keyof Counts {
+function chanceOf(candidate: Instance): Chance {
   const { serves, hasFailed } = standingOf(candidate);
   if (hasFailed) return 'unhealthy';
   if (candidate.presumed || !isTakenAsUp(candidate)) return 'unknown';
@@ -217,20 +181,18 @@ function chanceOf(candidate: Instance): keyof Counts {
 }
 
 /** Says why none of the candidates was elected. */
-function obstacleOf({ eligible, ...others }: Counts, loss: Change | undefined, circumstances: Circumstances): string {
+function obstacleOf(byChance: Map<Chance, Instance[]>, loss: Change | undefined, circumstances: Circumstances): string {
   const { isPast, isAfterRestore } = circumstances;
   const is = (count: number) => (count === 1 ? (isPast ? 'was' : 'is') : isPast ? 'were' : 'are');
-  if (eligible === 0) {
-    const states = Object.entries(others).flatMap(([state, count]) => (count ? `${count} ${is(count)} ${state}` : []));
+  if (!byChance.has('eligible')) {
+    const counts = obstacles.map((state) => [state, byChance.get(state)?.length] as const);
+    const states = counts.flatMap(([state, count]) => (count ? `${count} ${is(count)} ${state}` : []));
     return `A leader must be up and not draining, but of the candidates, ${listOf(states)}.`;
   }
   const wait = `The election ${isPast ? 'waited' : 'waits'}`;
   const former = loss?.instance.registration;
-  if (
-    loss &&
-    former?.confirms_handover &&
-    (!isDeposition(loss) || readReason(loss.event.reason)?.kind === 'leader-lost')
-  ) {
+  const mayStillRun = loss && (!isDeposition(loss) || readReason(loss.event.reason)?.kind === 'leader-lost');
+  if (mayStillRun && former?.confirms_handover) {
     const limit = `${former.ttl.unhealthy_after} s after its last heartbeat as the leader`;
     return `${wait} until ${former.id} confirms that it has stopped, at most until ${limit}.`;
   }

@@ -1,6 +1,7 @@
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isProbed } from '../../../shared/replicated/checks/checks.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { fateAfter, isRemoval } from '../../roster/observations.ts';
@@ -26,20 +27,14 @@ export type LossKind =
   | 'reported'
   | 'unconfirmed';
 
-/** The first registration of a version that replaces another version. */
-export interface Release {
-  readonly event: RegistryEvent;
-  readonly previousVersion: string;
-}
-
 /** A period in which one instance did not serve. */
 export interface Loss {
   readonly kind: LossKind;
   readonly instance: Instance;
   /** The change that began the loss. It is absent if the loss began before the events that were read. */
   readonly event: RegistryEvent | undefined;
-  /** The release of the instance's version, if the instance failed soon after it. */
-  readonly release: Release | undefined;
+  /** The first registration of the instance's version, if that replaced another version and the instance failed soon. */
+  readonly release?: RegistryEvent | undefined;
   /** True if the roster still waited for the instance, which was new, or in a restart. */
   readonly isStart?: boolean;
   /** `restart` or `reboot` if the departed instance should have returned from one. */
@@ -57,11 +52,13 @@ export type Moment =
 
 export const nameOf = ({ instance }: Loss): string => instance.registration.name;
 
+export const idOf = ({ registration }: InstanceHeader): string => registration.id;
+
+export const environmentOf = ({ registration }: InstanceHeader) => registration.metadata.environment;
+
 export function isCrash(event: RegistryEvent | undefined): boolean {
   return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
 }
-
-export { isServing } from '../../../shared/replicated/conditions.ts';
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
 export function isFailureKind(kind: LossKind | null): boolean {
@@ -111,29 +108,27 @@ export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: num
   return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < graceMs;
 }
 
-type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;
-
 /** Returns the earliest time at which the loss can have begun. Missing heartbeats are noticed much later. */
-export function earliestMsOf({ kind, instance, event }: Failure): number {
+export function earliestMsOf({ kind, instance, event }: Loss): number {
   if (kind === 'heartbeats') return instance.lastHeartbeatMs;
   return event?.atMs ?? failingCheckOf(instance)?.sinceMs ?? Number.NEGATIVE_INFINITY;
 }
 
 /** Returns the time by which the loss had certainly begun. */
-export function latestMsOf(loss: Failure): number {
+export function latestMsOf(loss: Loss): number {
   if (loss.kind !== 'heartbeats') return earliestMsOf(loss);
   const dueMs = loss.instance.lastHeartbeatMs + loss.instance.registration.ttl.heartbeat_interval * 1_000;
   return Math.min(dueMs, loss.event?.atMs ?? dueMs);
 }
 
 /** Returns whether the first loss began before the second, as far as the recorded times can show. */
-export function cameFirst(one: Failure, other: Failure): boolean {
+export function cameFirst(one: Loss, other: Loss): boolean {
   const otherMs = one.kind === 'heartbeats' ? earliestMsOf(other) : latestMsOf(other);
   return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
 }
 
 /** A probed check notices a failure only at a later probe. So the instance can have failed as early as this. */
-export function probedMsOf(loss: Failure): number {
+export function probedMsOf(loss: Loss): number {
   const check = loss.kind === 'check' ? failingCheckOf(loss.instance) : undefined;
   const seconds = check && isProbed(check) ? check.interval * (check.failures_before_critical ?? 1) + check.timeout : 0;
   return earliestMsOf(loss) - seconds * 1_000;

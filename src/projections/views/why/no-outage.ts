@@ -1,15 +1,14 @@
-import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { finding, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { type Cause, causes } from '../../../shared/model/causes/explanation.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
-import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { gapClauseOf, isGap } from './causes.ts';
 import { factsOfRegistry } from './facts.ts';
-import type { Inquiry, Investigation } from './investigation.ts';
-import { findingLast } from './outages.ts';
+import type { Inquiry, Investigation, Sources } from './investigation.ts';
 import type { Account } from './present.ts';
 import { shortlyMs } from './timeline.ts';
 
@@ -21,22 +20,18 @@ const maxComparedNames = 20_000;
  * @param verdict is absent if the question is about an earlier time
  */
 export function* explainingNoOutage(
-  catalog: ReadonlyCatalog,
+  { catalog, clusterEvents }: Sources,
   { service, atMs, nowMs, environment }: Inquiry,
   { timeline, past, searchedMs, hasEarlier }: Investigation,
-  clusterEvents: readonly ClusterEvent[],
-  verdict: Verdict | undefined,
+  verdict?: Verdict,
 ): Sliced<Account> {
   const where = environment ? ` in ${environment}` : '';
   const askedMs = atMs ?? nowMs;
   const near = clusterEvents.filter(
     ({ at, since = at }) => Date.parse(since) <= askedMs && Date.parse(at) >= askedMs - shortlyMs,
   );
-  const answer = (...history: Wording[]) => ({
-    history,
-    facts: timeline.latest ? factsOfRegistry(near) : [],
-    affected: [],
-  });
+  const facts = timeline.latest ? factsOfRegistry(near) : [];
+  const answer = (...history: Wording[]) => ({ history, facts, affected: [] });
   if (!timeline.latest) {
     const isAbroad = verdict?.region !== undefined;
     const isKnown = isAbroad || catalog.has(service) || past.events.length > 0;
@@ -55,16 +50,12 @@ export function* explainingNoOutage(
     const summary = phrase`${toSentence(gapClauseOf(gap))} It has no record of ${service} in that time.`;
     return { ...answer(summary), cause: 'registry', began_at: gap.since, ended_at: gap.at };
   }
+  const wasListed = (each: RegistryEvent) => each.atMs <= atMs && !isRemoval(each) && timeline.includes(each.instance);
   const hadInstance =
-    past.unseen > 0 ||
-    (yield* findingLast(past.initial, timeline.includes)) >= 0 ||
-    (yield* findingLast(
-      past.events,
-      (event) => event.atMs <= atMs && !isRemoval(event) && timeline.includes(event.instance),
-    )) >= 0;
+    past.unseen > 0 || (yield* finding(past.initial, timeline.includes)) || (yield* finding(past.events, wasListed));
   const { downtimes } = timeline;
-  const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
-  const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];
+  const ended = yield* finding(downtimes.toReversed(), ({ end }) => end && end.atMs <= atMs);
+  const [before, after] = [ended?.begin, downtimes[ended ? downtimes.indexOf(ended) + 1 : 0]?.begin];
   if (timeline.census.alarming.length > 0)
     return answer(phrase`${service} lacked instances${where} at ${timeOf(atMs)}.`);
   return answer(

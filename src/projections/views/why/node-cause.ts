@@ -5,7 +5,7 @@ import { shortLine } from '../../../shared/base/text/printable.ts';
 import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
 import { silenceText } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
@@ -23,12 +23,8 @@ export function nodeClauseOf({ kind, instance }: Loss): string | undefined {
 }
 
 /** Returns a clause on the node if a draining instance is on a node that is in maintenance now. */
-export function maintenanceClauseOf(
-  catalog: ReadonlyCatalog,
-  instance: Instance,
-  event?: RegistryEvent,
-): string | undefined {
-  const own = nodeInstanceOf(catalog, instance);
+export function maintenanceClauseOf(catalog: ReadonlyCatalog, { kind, instance, event }: Loss): string | undefined {
+  const own = kind === 'drain' ? nodeInstanceOf(catalog, instance) : undefined;
   return own && drainsWith(instance, own) ? maintenanceOf(own) + forcedIn(event) : undefined;
 }
 

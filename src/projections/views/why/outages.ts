@@ -1,12 +1,24 @@
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { collecting, mapped } from '../../../shared/base/lazy-list.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
 import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
-import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { inReportOrder } from '../verdict/needs.ts';
-import { earliestMsOf, isCrash, isFailureKind, isUnknownKind, type Loss, type Moment, probedMsOf } from './losses.ts';
-import { type Covers, counting, type ServicePast } from './past-rosters.ts';
+import type { Covers } from '../verdict/scopes.ts';
+import {
+  earliestMsOf,
+  environmentOf,
+  isCrash,
+  isFailureKind,
+  isUnknownKind,
+  type Loss,
+  type Moment,
+  probedMsOf,
+} from './losses.ts';
+import { counting, type ServicePast } from './past-rosters.ts';
 import { type Downtime, hasLeft, shortlyMs, Timeline } from './timeline.ts';
 
 /** People give times in whole seconds, so an outage that began within the given second counts. */
@@ -55,29 +67,22 @@ export interface FoundOutage {
 
 /** Finds the outage that a question is about. One environment can be down while the service as a whole is not. */
 export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced<FoundOutage> {
-  const environments = new Set<Environment | undefined>();
-  for (const instance of past.initial) {
-    if (slice.isOver()) yield;
-    environments.add(environmentOf(instance));
-  }
-  for (const { instance } of past.events) {
-    if (slice.isOver()) yield;
-    environments.add(environmentOf(instance));
-  }
-  const { environment, isForDependent, covers } = question;
+  const instances = yield* collecting([past.initial, mapped(past.events, ({ instance }) => instance)]);
+  const environments = new Set((yield* groupingBy(instances, environmentOf)).keys());
+  const { environment, isForDependent, covers, atMs, nowMs, rosters } = question;
   // A preview counts only for a question that names it, or if the service has run nowhere else.
   const hasOnlyPreviews = [...environments].every(isPreview);
   for (const each of environments)
     if (isPreview(each) && each !== environment && !hasOnlyPreviews) environments.delete(each);
   const namesNone = environments.size === 1 && environments.has(undefined);
   const coversWhole: Covers = (own) => (isForDependent ? !isFurther(own) : hasOnlyPreviews || !isPreview(own));
-  const findingFor = (caller: Environment | undefined) =>
-    findingIn(
-      past,
-      question,
-      caller,
-      covers ?? (caller ? (own) => isReached(own, caller, (step) => environments.has(step)) : coversWhole),
-    );
+  function* findingFor(caller: Environment | undefined): Sliced<FoundOutage> {
+    const reaches: Covers = caller ? (own) => isReached(own, caller, (step) => environments.has(step)) : coversWhole;
+    const timeline = yield* new Timeline(past, covers ?? reaches).replaying((atMs ?? nowMs) + roundingMs);
+    if (rosters) timeline.census = yield* counting(rosters, timeline.covers, timeline.serving);
+    const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs, isForDependent);
+    return { timeline, outage: found && { ...found, environment: caller, timeline } };
+  }
   const whole = yield* findingFor(namesNone ? undefined : environment);
   if (environment !== undefined || isForDependent || covers || environments.size < 2) return whole;
   let best = whole;
@@ -87,10 +92,6 @@ export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced
     if (found.outage && isMoreTelling(found.outage, best.outage)) best = found;
   }
   return best;
-}
-
-export function environmentOf({ registration }: Instance): Environment | undefined {
-  return registration.metadata.environment;
 }
 
 /** Returns whether the outage of one environment answers the question better than the best outage so far. */
@@ -104,51 +105,31 @@ function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
   );
 }
 
-function* findingIn(
-  past: ServicePast,
-  question: OutageQuery,
-  environment: Environment | undefined,
-  covers: Covers,
-): Sliced<FoundOutage> {
-  const { atMs, nowMs, rosters } = question;
-  const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
-  if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);
-  const found = yield* atMs === undefined
-    ? findingLatest(timeline)
-    : findingAt(timeline, atMs, question.isForDependent);
-  return { timeline, outage: found && { ...found, environment, timeline } };
-}
-
 type Found = Omit<Outage, 'environment' | 'timeline'>;
 
 function* findingAt(timeline: Timeline, atMs: number, isForDependent = false): Sliced<Found | undefined> {
   const { downtimes, alarms } = timeline;
   const lasts = ({ end }: Downtime | Loss) => !end || end.atMs > atMs;
-  const begun = yield* findingLast(downtimes, (each) => beginMsOf(each) <= atMs && lasts(each));
-  if (begun >= 0) return yield* describingDowntime(timeline, begun, true);
   const signsMs = (each: Downtime) =>
     Math.min(beginMsOf(each) - roundingMs, (isForDependent ? probedMsOf : earliestMsOf)(each.loss));
-  const near = yield* findingLast(downtimes, (each) => signsMs(each) <= atMs && lasts(each));
-  if (near >= 0) return yield* describingDowntime(timeline, near, true);
+  const lasting = yield* filtering(downtimes, lasts);
+  const own = lasting.findLast((each) => beginMsOf(each) <= atMs) ?? lasting.findLast((each) => signsMs(each) <= atMs);
+  if (own) return yield* describingDowntime(timeline, own, true);
   const open = alarms.filter((each) => beginMsOf(each) <= atMs + roundingMs && lasts(each));
   return describePartial(timeline, open, true);
 }
 
 function* findingLatest(timeline: Timeline): Sliced<Found | undefined> {
   const { downtimes, alarms, census } = timeline;
-  if (downtimes.length > 0 && !downtimes.at(-1)?.end)
-    return yield* describingDowntime(timeline, downtimes.length - 1, true);
+  const last = downtimes.at(-1);
+  if (last && !last.end) return yield* describingDowntime(timeline, last, true);
   const open = census.alarming.flatMap(({ of }) => timeline.alarmOf(of.id) ?? []);
   if (open.length > 0) return describePartial(timeline, open, true);
-  const real = yield* findingLast(downtimes, ({ loss }) => !isPassing(loss));
-  const ended = alarms.filter(
-    ({ begin, end }) => end && (begin?.revision ?? 0) > (downtimes[real]?.end?.revision ?? -1),
-  );
+  const real = yield* finding(downtimes.toReversed(), ({ loss }) => !isPassing(loss));
+  const ended = alarms.filter(({ begin, end }) => end && (begin?.revision ?? 0) > (real?.end?.revision ?? -1));
   const latest = ended.filter(({ end }) => end && end.revision >= (ended.at(-1)?.begin?.revision ?? 0));
   if (latest.length > 0) return describePartial(timeline, latest, false);
-  return downtimes.length > 0
-    ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
-    : undefined;
+  return last && (yield* describingDowntime(timeline, real ?? last, false));
 }
 
 /** Returns whether the status of an instance was only unknown for a while, as after each restart of the registry. */
@@ -170,21 +151,19 @@ function widenToLoop({ loops }: Timeline, periods: readonly Downtime[], own: Dow
   return { first, last, loop: first === last ? undefined : { failures: all.length, latest: last.loss } };
 }
 
-function* describingDowntime(timeline: Timeline, position: number, isCurrent: boolean): Sliced<Found> {
-  const { first, last, loop } = widenToLoop(timeline, timeline.downtimes, timeline.downtimes[position] as Downtime);
+function* describingDowntime(timeline: Timeline, own: Downtime, isCurrent: boolean): Sliced<Found> {
+  const { first, last, loop } = widenToLoop(timeline, timeline.downtimes, own);
   const { begin } = first;
   const revision = begin?.revision ?? 0;
-  const losses: Loss[] = [];
-  for (const loss of timeline.losses) {
-    if (slice.isOver()) yield;
+  const losses = yield* filtering(timeline.losses, (loss) => {
     const isOpen = (loss.event?.revision ?? 0) <= revision && (!loss.end || loss.end.revision > revision);
     const isRecent = !hasLeft(loss) || (begin?.atMs ?? 0) - ((loss.removal ?? loss.event)?.atMs ?? 0) <= shortlyMs;
     // An instance that somebody had removed on purpose has nothing to do with a later drain, unless its release failed.
     const isWithdrawn =
       loss.removal?.type === 'deregistered' && !isCrash(loss.removal) && loss.removal.revision < revision;
     const isUnrelated = first.loss.kind === 'drain' && isWithdrawn && !loss.release;
-    if (isOpen && isRecent && !isUnrelated) losses.push(loss);
-  }
+    return isOpen && isRecent && !isUnrelated;
+  });
   // A deployment can go on to stop the old instances after the new ones have failed.
   const isPlanned = first.loss.kind === 'stop' || first.loss.kind === 'drain';
   const failedRelease = (each: Loss) =>
@@ -204,21 +183,6 @@ function describePartial(timeline: Timeline, alarms: Downtime[], isCurrent: bool
   for (const each of alarms) end = end && each.end && (each.end.atMs >= end.atMs ? each.end : end);
   const { loss, begin } = first;
   const losses = alarms.map((each) => (each === own ? loss : each.loss));
-  return {
-    isPartial: true,
-    loss,
-    losses,
-    begin,
-    end,
-    isCurrent,
-    loop,
-    laterFailure: end ? undefined : own.laterFailure,
-  };
-}
-
-/** Works like `findLastIndex`, in slices. */
-export function* findingLast<T>(items: readonly T[], isWanted: (item: T) => boolean): Sliced<number> {
-  let at = items.length - 1;
-  for (; at >= 0 && !isWanted(items[at] as T); at--) if (slice.isOver()) yield;
-  return at;
+  const laterFailure = end ? undefined : own.laterFailure;
+  return { isPartial: true, loss, losses, begin, end, isCurrent, loop, laterFailure };
 }

@@ -6,11 +6,10 @@ import type { Instance, RegistryEvent } from '../../../shared/replicated/machine
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import type { Covers } from '../verdict/scopes.ts';
 import { findingShortage, type Shortage } from '../verdict/shortage.ts';
 import { emptyTally } from '../verdict/tally.ts';
 import type { Moment } from './losses.ts';
-
-export type Covers = (environment: Environment | undefined) => boolean;
 
 /** The known past of one service. */
 export interface ServicePast {
@@ -53,16 +52,11 @@ export function* stepsOf(replay: Replay, past: ServicePast): Iterable<Moment> {
   }
 }
 
-export type RosterCounts = Pick<Shortage, 'vacancies' | 'alarming' | 'usual'> & { readonly serving: number };
+export type Census = Pick<Shortage, 'vacancies' | 'alarming' | 'usual'> & { readonly serving: number };
 
 /** Reads the rosters as the verdict does. `serving` is the number of serving instances in the covered environments. */
-export function* counting(
-  rosters: readonly Roster[],
-  covers: Covers,
-  serving: number,
-  unseen = 0,
-): Sliced<RosterCounts> {
-  let census: RosterCounts = { serving, usual: serving, vacancies: [], alarming: [] };
+export function* counting(rosters: readonly Roster[], covers: Covers, serving: number, unseen = 0): Sliced<Census> {
+  let census: Census = { serving, usual: serving, vacancies: [], alarming: [] };
   for (const roster of rosters) {
     const tally = { ...emptyTally(), serving: Math.min(serving, roster.serving + unseen) };
     const { vacancies, alarming, usual } = yield* findingShortage(roster, tally, covers, 0);

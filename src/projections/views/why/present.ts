@@ -6,6 +6,7 @@ import type { Explanation, Statement } from '../../../shared/model/causes/explan
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
 import {
   hasCount,
+  namedEnvironmentOf,
   namesEnvironment,
   servingText,
   type Verdict,
@@ -15,15 +16,12 @@ import {
 import { baseOf, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
-import type { ReadonlyClaimTable } from '../../../state/registry/locks/claim-table.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { FoundFact } from '../facts/scene.ts';
-import type { Records } from '../verdict/index.ts';
 import { inReportOrder } from '../verdict/needs.ts';
-import { scopesOf } from '../verdict/scopes.ts';
+import { findingCovers } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
-import { tallying } from '../verdict/tally.ts';
-import type { Inquiry, Investigation } from './investigation.ts';
+import type { Inquiry, Investigation, Sources } from './investigation.ts';
 import { counted, quoted } from './sentences.ts';
 
 /** These facts are problems even while the verdict is calm, so they come before such a verdict. */
@@ -43,11 +41,9 @@ export interface Account extends Omit<Draft, 'statements'> {
   readonly guesses?: readonly Wording[];
 }
 
-interface Present {
-  readonly records: Records;
+export interface Present extends Sources {
   readonly verdict: Verdict;
   readonly facts: readonly FoundFact[];
-  readonly claims: ReadonlyClaimTable;
   readonly inquiry: Inquiry;
   readonly investigation: Investigation;
   /** Whether the investigation has found an outage that has not ended. */
@@ -57,15 +53,11 @@ interface Present {
 
 /** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
 export function* focusing(catalog: ReadonlyCatalog, verdict: Verdict, inquiry: Inquiry): Sliced<Inquiry> {
-  const { needs_attention, others, environment, environment_assumed } = verdict;
-  const listed = catalog.service(inquiry.service);
+  const { needs_attention, others, environment } = verdict;
   const isChosen = needs_attention && others !== undefined;
   const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
-  const [scope] = scopesOf(
-    new Set([environment_assumed ? undefined : environment]),
-    listed ? yield* tallying(listed) : new Map(),
-  );
-  return { ...inquiry, ...(isChosen && { environment }), covers: isOfOne ? scope?.covers : undefined };
+  const covers = yield* findingCovers(catalog.service(inquiry.service), verdict);
+  return { ...inquiry, ...(isChosen && { environment }), covers: isOfOne ? covers : undefined };
 }
 
 /** Omits the pieces that have no text. */
@@ -100,25 +92,19 @@ export function answerPresent(present: Present, { period, history, guesses = [],
     ...toStatements('fact', sentencesOnLocks(present)),
   ];
   const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
-  return {
-    ...account,
-    statements,
-    ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : {}),
-  };
+  const began_at = isOfPresent && sinceMs ? formatTimestamp(Math.round(sinceMs)) : undefined;
+  return { ...account, statements, ...(began_at && { began_at }) };
 }
 
 /** Returns since when the service has had the state of its verdict, if that is known. */
-function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts }: Present): number | undefined {
+function sinceMsOf({ verdict, rosters, inquiry, investigation: { outage }, lasts }: Present): number | undefined {
   const { state, failing_calls, region } = verdict;
   if (state === 'failing_calls') return failing_calls && Date.parse(failing_calls.since);
-  const roster = rosterIn(records.rosters.of(inquiry.service), verdict);
+  const roster = rosterIn(rosters.of(inquiry.service), verdict);
   const loops = roster?.failureSeries.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
   if (state === 'flapping') return loops.length > 0 ? Math.min(...loops) : undefined;
-  const isElsewhere =
-    !verdict.environment_assumed &&
-    outage?.environment &&
-    verdict.environment &&
-    outage.environment !== verdict.environment;
+  const named = namedEnvironmentOf(verdict);
+  const isElsewhere = named && outage?.environment && outage.environment !== named;
   if (!lasts || !outage || isElsewhere) return undefined;
   const isState = outage.isPartial
     ? state === 'degraded'
@@ -146,7 +132,7 @@ function headlineOf(present: Present, sinceMs: number | undefined): Phrase {
   return phrase`${service} ${state}${count && `: ${count}`}.`;
 }
 
-function sentencesOnLocks({ claims, verdict, inquiry }: Present): readonly string[] {
+function sentencesOnLocks({ state: { claims }, verdict, inquiry }: Present): readonly string[] {
   const name = inquiry.service;
   const named = [inquiry, ...verdictsOutsidePreviews(verdict)].flatMap(({ environment }) => environment ?? []);
   return [undefined, ...inReportOrder(new Set([...standardEnvironments, ...named]))].flatMap((environment) => {

@@ -10,7 +10,7 @@ import { type InstanceHeader, unpackRegistration } from '../../../shared/replica
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
-import type { CallTrail } from './call-trail.ts';
+import { CallTrail } from './call-trail.ts';
 import { type Change, findingChanges } from './changes.ts';
 import { dependenciesOf, maxDependencies } from './dependencies.ts';
 import type { Sources } from './investigation.ts';
@@ -50,7 +50,8 @@ export class RelatedChanges {
     this.#problem = problem;
   }
 
-  async read(trail: CallTrail): Promise<this> {
+  async read(): Promise<this> {
+    const trail = new CallTrail(this.#sources, new Map());
     const { reader } = this.#sources;
     const { service, environment, callers, fromMs } = this.#problem;
     this.#firstRevision = (await reader.revisionAt(fromMs)) + 1;
@@ -72,12 +73,9 @@ export class RelatedChanges {
     const { untilMs: limitMs } = this.#problem;
     const granted = Math.min(budgetOfWalk, this.#budgetLeft);
     const walk = { service, from: this.#firstRevision, limitMs, budget: { left: granted } };
-    const batches = this.#sources.reader.walk({ ...walk, direction: 1 });
-    const events: RegistryEvent[] = [];
-    let step = await batches.next();
-    for (; !step.done && events.length < maxEvents; step = await batches.next()) events.push(...step.value.events);
+    const { events, isComplete } = await this.#sources.reader.read({ ...walk, direction: 1 }, maxEvents);
     this.#budgetLeft -= granted - walk.budget.left;
-    if (service !== undefined && step.value !== true) this.isComplete = false;
+    if (service !== undefined && !isComplete) this.isComplete = false;
     return events.filter(({ atMs }) => atMs <= limitMs);
   }
 

@@ -10,7 +10,7 @@ import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.t
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { continuesDrain, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
+import { continuesDrain, isCrash, isSourceExpiry, type Loss } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;
@@ -22,6 +22,9 @@ export function counted(count: number, noun: string): string {
 export function listOf(names: readonly string[]): string {
   return formatList(names, { most: maxNames });
 }
+
+/** Returns each name once, in sorted order. */
+export const distinct = (names: Iterable<string>): string[] => [...new Set(names)].sort();
 
 export function labelOf({ registration }: Instance): string {
   return instanceLabel(registration);
@@ -179,8 +182,4 @@ export function refusalClauseOf(
   return id
     ? `the registry refused heartbeats for instance ${instanceLabel(registration)} from ${address}, ${reason}`
     : `the registry refused heartbeats from ${address} that may be those of instance ${instanceLabel(registration)}, ${reason}`;
-}
-
-export function releaseClauseOf({ event }: Release): string {
-  return `version ${event.instance.registration.version} was deployed`;
 }

@@ -12,12 +12,13 @@ import {
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { clauseOfAll, reasonKeyOf } from '../facts/reasons.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { gapClauseOf, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { DependencySearch, FailedDependency } from './dependencies.ts';
-import { earliestMsOf, type Loss, nameOf, type Release } from './losses.ts';
+import { earliestMsOf, type Loss, nameOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { listOf, refusalClauseOf } from './sentences.ts';
 import { fellInMassSilence } from './shared-silence.ts';
@@ -33,7 +34,7 @@ export interface Guesses extends Pick<DependencySearch, 'earlier'> {
   readonly chain: readonly FailedDependency[];
   /** A time in which the registry accepted no heartbeats. */
   readonly gap?: ClusterEvent | undefined;
-  readonly release: Release | undefined;
+  readonly release: RegistryEvent | undefined;
 }
 
 export interface Story extends RegistryFacts, Guesses, Pick<OutageSurroundings, 'affected' | 'silence' | 'together'> {
@@ -124,7 +125,7 @@ export function describeGuesses(guesses: Guesses, registry: RegistryFacts): Word
   return [
     root && describeDependency(guesses, root, registry),
     gap && toSentence(phrase`${gapClauseOf(gap)}, which ${role(!root)}`),
-    release && `Version ${release.event.instance.registration.version} ${role(!root && !gap)}.`,
+    release && `Version ${release.instance.registration.version} ${role(!root && !gap)}.`,
     ...[...earlier].slice(0, maxEarlier).map(([name, { failedMs, trouble }]) => {
       const began = phrase`${trouble.instance.registration.name} began to fail at ${timeOf(trouble.latestMs)}`;
       return phrase`${name} went down at ${timeOf(failedMs)}, and ${began}.`;
@@ -150,7 +151,7 @@ function describeDependency(guesses: Guesses, root: FailedDependency, registry: 
   // The reports of one caller cannot tell whether the called service is at fault, or the way to it.
   if (root.link) return `The likely cause is that calls from ${root.link.caller} to ${root.service} fail${through}.`;
   const subject = `dependency ${root.service}${through}`;
-  const { clause, refusal } = ownCauseOf(root.outage, registry);
+  const { clause, refusal } = ownCauseOf(root.outage.loss, registry);
   // A failure is noticed only at the next heartbeat or probe, so the recorded times need not show the order.
   const isUnordered = earliestMsOf(root.outage.loss) > guesses.earliestMs;
   return joinPhrases([

@@ -1,19 +1,23 @@
 import { append } from '../../../shared/base/groups.ts';
-import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
-import { standingOf } from '../../../shared/replicated/conditions.ts';
+import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
-import type { ReadBudget, Walk } from './event-reader.ts';
+import type { EventReader, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
-import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
+import { cameFirst, environmentOf, isFailureKind, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { findingSharedSilence, type SharedSilence } from './shared-silence.ts';
 
 /** The most events of other services that one walk examines. */
 const maxEvents = 10_000;
+
+/** How much may be read from the archive: before the outage, during it, and about single dependents. */
+const budgets = { before: 20, after: 40, dependents: 40 } as const;
 
 /** The most dependents, direct or not, that are considered. */
 const maxDependents = 1_000;
@@ -27,6 +31,8 @@ const spreadMs = 3_600_000;
 /** Failures within this time of each other count as simultaneous. */
 export const togetherMs = 60_000;
 
+type Failures = readonly Loss[];
+
 /** What happened to other services during an outage. */
 export interface OutageSurroundings {
   /** The first failure of each dependent that failed during the outage, oldest first. */
@@ -39,48 +45,32 @@ export interface OutageSurroundings {
   readonly silence?: SharedSilence | undefined;
 }
 
-export async function findSurroundings(
-  sources: Sources,
-  outage: Outage,
-  budget: ReadBudget,
-): Promise<OutageSurroundings> {
+export async function findSurroundings(sources: Sources, outage: Outage): Promise<OutageSurroundings> {
   const { reader, catalog } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;
   if (!event) return { affected: [], failures: [], dependents: new Set(), together: [] };
   const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
-  const share = (part: number) => ({ left: budget.left * part });
   const from = event.revision;
   const { environment } = loss.instance.registration.metadata;
-  const before = await readFailures(sources, {
-    environment,
-    from,
-    direction: -1,
-    limitMs: event.atMs - spreadMs,
-    budget: share(0.2),
-  });
+  const back = { environment, from, direction: -1, limitMs: event.atMs - spreadMs } as const;
+  const before = await readFailures(reader, { ...back, budget: { left: budgets.before } });
   const onward = { environment, from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
-  const after = await readFailures(sources, { ...onward, budget: share(0.4) });
+  const after = await readFailures(reader, { ...onward, budget: { left: budgets.after } });
   const failures = before.failures.reverse().concat(after.failures);
   const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
-  const isAffected = (failure: Loss) => {
-    const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
-    return (
-      (!other || isReached(own, other, (step) => !!catalog.service(nameOf(loss))?.sizeIn(step))) &&
-      cameFirst(loss, failure) &&
-      latestMsOf(failure) <= endMs
-    );
-  };
-  const affected = await reader.run(
-    findingFirstOfEach(failures, (each) => dependents.has(nameOf(each)) && isAffected(each)),
-  );
+  const reachesLoss = (caller: Environment | undefined) =>
+    !caller || isReached(environment, caller, (step) => !!catalog.service(nameOf(loss))?.sizeIn(step));
+  const isAffected = (other: Loss) =>
+    reachesLoss(environmentOf(other.instance)) && cameFirst(loss, other) && latestMsOf(other) <= endMs;
+  const isOfDependent = (other: Loss) => dependents.has(nameOf(other)) && isAffected(other);
+  const affected = await reader.run(findingFirstOfEach(failures, isOfDependent));
   const unread = after.isComplete ? [] : [...dependents].filter((name) => !affected.has(name));
-  const rest = share(0.4);
+  const budget = { left: budgets.dependents };
   const limitMs = Math.min(onward.limitMs, event.atMs + spreadMs);
   for (const service of unread.slice(0, maxReadDependents)) {
-    const failure = (
-      await readFailures(sources, { ...onward, limitMs, service, budget: rest }, isAffected)
-    ).failures.find(isAffected);
+    const read = await readFailures(reader, { ...onward, limitMs, service, budget }, isAffected);
+    const failure = read.failures.find(isAffected);
     if (failure) affected.set(service, failure);
   }
   const silence = await reader.run(findingSharedSilence(loss, failures));
@@ -107,7 +97,7 @@ function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonl
  * @param isEnough ends the walk at the first failure that it accepts
  */
 async function readFailures(
-  { reader }: Sources,
+  reader: EventReader,
   { environment, ...walk }: Walk & { readonly environment: string | undefined },
   isEnough: (failure: Loss) => boolean = () => false,
 ) {
@@ -142,15 +132,11 @@ function failureOf(event: RegistryEvent): Loss[] {
   if ((previous && standingOf(previous).hasFailed) || (previous?.status === 'unknown' && event.type === 'expired'))
     return [];
   const kind = kindOfChange(event);
-  return kind && isFailureKind(kind) ? [{ kind, instance, event, release: undefined }] : [];
+  return kind && isFailureKind(kind) ? [{ kind, instance, event }] : [];
 }
 
 /** A dependent that is gone has left the catalog, so its dependencies are taken from the event of its failure. */
-export function* findingDependents(
-  catalog: ReadonlyCatalog,
-  service: string,
-  failures: readonly Loss[],
-): Sliced<ReadonlySet<string>> {
+export function* findingDependents(catalog: ReadonlyCatalog, service: string, failures: Failures): Sliced<Set<string>> {
   const failed = new Map<string, string[]>();
   for (const [name, { instance }] of yield* findingFirstOfEach(failures, () => true)) {
     for (const dependency of instance.registration.metadata.dependencies ?? []) {
@@ -169,14 +155,7 @@ export function* findingDependents(
   return found;
 }
 
-function* findingFirstOfEach(
-  failures: readonly Loss[],
-  isWanted: (failure: Loss) => boolean,
-): Sliced<Map<string, Loss>> {
-  const first = new Map<string, Loss>();
-  for (const failure of failures) {
-    if (slice.isOver()) yield;
-    if (!first.has(nameOf(failure)) && isWanted(failure)) first.set(nameOf(failure), failure);
-  }
-  return first;
+function* findingFirstOfEach(failures: Failures, isWanted: (failure: Loss) => boolean): Sliced<Map<string, Loss>> {
+  const byService = yield* groupingBy(yield* filtering(failures, isWanted), nameOf);
+  return new Map(Array.from(byService, ([name, [first]]) => [name, first as Loss]));
 }

@@ -1,17 +1,17 @@
 import semver from 'semver';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import type { Covers } from '../verdict/scopes.ts';
 import {
   changesVersion,
   isFailureKind,
   isOnlyStarting,
-  isServing,
   isSwitch,
   isUnknownKind,
   kindOfChange,
@@ -19,9 +19,8 @@ import {
   type Loss,
   type LossKind,
   type Moment,
-  type Release,
 } from './losses.ts';
-import { type Covers, counting, type RosterCounts, type ServicePast, stepsOf } from './past-rosters.ts';
+import { type Census, counting, type ServicePast, stepsOf } from './past-rosters.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
@@ -58,7 +57,7 @@ export class Timeline {
   readonly alarms: Downtime[] = [];
   readonly spans: Span[] = [];
   /** What the rosters said at the time of the question. */
-  census: RosterCounts = { serving: 0, usual: 0, vacancies: [], alarming: [] };
+  census: Census = { serving: 0, usual: 0, vacancies: [], alarming: [] };
   /** The crash loops that the rosters have found. The key is the time of the first failure, and the value that of the latest. */
   readonly loops = new Map<number, number>();
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
@@ -74,7 +73,7 @@ export class Timeline {
   readonly #past: ServicePast;
   readonly #instancesOfVersion = new Map<string, number>();
   /** A release stays suspect while its instances keep failing. */
-  readonly #suspects = new Map<string, { readonly release: Release; untilMs: number }>();
+  readonly #suspects = new Map<string, { readonly release: RegistryEvent; untilMs: number }>();
   #version: string | undefined;
 
   constructor(past: ServicePast, covers: Covers) {
@@ -128,7 +127,7 @@ export class Timeline {
     return this.#replay.rosters.of(this.#past.service);
   }
 
-  *#readingRosters(now: Moment): Sliced<RosterCounts> {
+  *#readingRosters(now: Moment): Sliced<Census> {
     const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
     for (const series of this.#rosters.flatMap(({ failureSeries }) => failureSeries))
       if (isFlapping(series) && this.covers(series.environment))
@@ -169,10 +168,6 @@ export class Timeline {
     return this.#openAlarms.get(id) ?? (loss && { loss, first: loss, begin: loss.event });
   }
 
-  isStarting(id: string): boolean {
-    return this.#rosters.some((each) => (each.vacancies.get(id) ?? each.starters.get(id))?.of.fate === 'starting');
-  }
-
   #apply(event: RegistryEvent): void {
     const { instance } = event;
     const before = event.previous && this.includes(event.previous) ? event.previous : null;
@@ -206,11 +201,10 @@ export class Timeline {
     // A version that has kept running becomes the current one again when its successor is rolled back.
     if (!instances || !this.#instancesOfVersion.get(previousVersion ?? '')) this.#version = version;
     if (instances || previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
-    const release = { event, previousVersion };
     const isRollback =
       instances === 0 && semver.valid(previousVersion) && semver.parse(version)?.compare(previousVersion) === -1;
     if (isRollback) this.#suspects.delete(version);
-    else this.#suspects.set(version, { release, untilMs: event.atMs + shortlyMs });
+    else this.#suspects.set(version, { release: event, untilMs: event.atMs + shortlyMs });
   }
 
   /** Returns the loss that the event begins, or `undefined` if the event only continues an earlier loss. */
@@ -245,12 +239,12 @@ export class Timeline {
     const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
     const { id } = instance.registration;
-    const isAwaited = this.isStarting(id) || this.#rosters.some((each) => each.vacancies.get(id)?.kind === 'awaited');
+    const isAwaited = this.#rosters.some((each) => each.isStarting(id) || each.vacancies.get(id)?.kind === 'awaited');
     const isStart = isAwaited && kind !== 'drain' && !(event && isRemoval(event));
     const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart };
     this.losses.push(loss);
-    this.#last.set(instance.registration.id, loss);
-    this.#open.set(instance.registration.id, loss);
+    this.#last.set(id, loss);
+    this.#open.set(id, loss);
     return loss;
   }
 
