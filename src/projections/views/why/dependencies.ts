@@ -87,7 +87,9 @@ export class DependencySearch {
     // A call that got no connection has not reached the program, so no dependency explains its failure either.
     const reached = callReports.find(({ failure }) => failure !== 'connection' && failure !== 'certificate');
     const instance = reached && this.#sources.catalog.service(reached.name)?.headerOf(reached.id);
-    return instance && { instance, earliestMs: sinceMs, latestMs: sinceMs };
+    // A call that ends in a timeout has begun to fail long before it is reported.
+    const hasWaited = callReports.some(({ failure }) => failure === 'timeout' || failure === '504');
+    return instance && { instance, earliestMs: sinceMs - (hasWaited ? timeoutSlackMs : 0), latestMs: sinceMs };
   }
 
   /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */

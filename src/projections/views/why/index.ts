@@ -152,8 +152,11 @@ async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft
   const present = { ...sources, verdict, facts, inquiry, investigation, lasts, hasPastCalls: pastCalls.length > 0 };
   const current = locateCurrentProblem(present, lasts || isOfLoop ? outage : undefined);
   const ended = current ? undefined : locateFailedCalls(sources.calls, inquiry, outage);
+  // The table of an earlier outage does not show the calls that have failed since.
+  const later = pastCalls.findLast(({ at }) => !current && outage?.end && Date.parse(at) > outage.end.atMs);
+  const onCalls = ended?.sentence ?? (later && phrase`At ${timeOf(Date.parse(later.at))}, ${later}`);
   return complete(sources, inquiry, investigation.past, current ?? ended ?? locateOutage(outage), {
-    ...answerPresent(present, { ...account, history: [...account.history, ended?.sentence] }),
+    ...answerPresent(present, { ...account, history: [...account.history, onCalls] }),
     facts: [...account.facts, ...pastCalls.map(({ at, text }): Fact => ({ kind: 'effect', service, at, text }))],
     verdict,
     ...(facts.length > 0 && { current_facts: facts.map(toServiceFact) }),

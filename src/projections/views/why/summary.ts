@@ -127,8 +127,9 @@ export function describeGuesses(guesses: Guesses, registry: RegistryFacts): Word
     gap && toSentence(phrase`${gapClauseOf(gap)}, which ${role(!root)}`),
     release && `Version ${release.instance.registration.version} ${role(!root && !gap)}.`,
     ...[...earlier].slice(0, maxEarlier).map(([name, { failedMs, trouble }]) => {
-      const began = phrase`${trouble.instance.registration.name} began to fail at ${timeOf(trouble.latestMs)}`;
-      return phrase`${name} went down at ${timeOf(failedMs)}, and ${began}.`;
+      const own = trouble.instance.registration.name;
+      const began = trouble.loss ? `${own} began to fail` : `failing calls to ${own} were first reported`;
+      return phrase`${name} went down at ${timeOf(failedMs)}, and ${began} at ${timeOf(trouble.latestMs)}.`;
     }),
   ];
 }

@@ -159,6 +159,16 @@ describe('the table of changes', () => {
     }
   });
 
+  test('does not hide the calls that have failed after its outage', async () => {
+    world.crash('shop/shop-1');
+    world.wait(5);
+    world.start('shop/shop-1');
+    world.wait(60);
+    world.call({ pay: { 'shop-1': { failure: '503' } } }, 1);
+    world.wait(60);
+    expect((await whyOf(world, 'shop')).summary).toContain('20 or more calls from pay to shop-1 got 503.');
+  });
+
   test('keeps a release if ten dependencies gain an instance after it', async () => {
     const dependencies = [...'abcdefghij'].map((letter) => `lib-${letter}`);
     world.start('pay/pay-1', { host: '10.0.1.1', version: '2.0.0', dependencies });
@@ -193,17 +203,24 @@ describe('a dependency that is down', () => {
     expect(await whyOf(world, 'pay')).toMatchObject({ cause: 'dependency', cause_path: ['pay', 'cache'] });
   });
 
-  test.each<[string, () => unknown]>([
-    ['calls', () => world.call(payFails)],
-    ['instances', () => [world.crash('pay/pay-1'), world.crash('pay/pay-2')]],
-  ])('is stated with both times if %s fail a minute later', async (_, fail) => {
+  test.each(['timeout', '504'] as const)('is a likely cause of calls that end in a %s after 30 s', async (failure) => {
+    for (const n of [1, 2, 3]) world.crash(`cache/cache-${n}`);
+    world.wait(30);
+    world.call({ shop: { 'pay-1': { failure }, 'pay-2': { failure } } });
+    expect(await whyOf(world, 'pay')).toMatchObject({ cause: 'dependency', cause_path: ['pay', 'cache'] });
+  });
+
+  test.each<[string, () => unknown, string]>([
+    ['calls', () => world.call(payFails), 'failing calls to pay were first reported'],
+    ['instances', () => [world.crash('pay/pay-1'), world.crash('pay/pay-2')], 'pay began to fail'],
+  ])('is stated with both times if %s fail a minute later', async (_, fail, words) => {
     for (const n of [1, 2, 3]) world.crash(`cache/cache-${n}`);
     const crashed = world.now.slice(0, 19);
     world.wait(60);
     fail();
     const { likely_causes, summary, began_at = '' } = await whyOf(world, 'pay');
     expect(likely_causes).toBeUndefined();
-    expect(summary).toContain(`cache went down at ${crashed}Z, and pay began to fail at ${began_at.slice(0, 19)}Z.`);
+    expect(summary).toContain(`cache went down at ${crashed}Z, and ${words} at ${began_at.slice(0, 19)}Z.`);
   });
 });
 
