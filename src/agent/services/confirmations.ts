@@ -21,8 +21,14 @@ const gatherMs = 10;
 /** A member accepts a body of 64 KiB. The rest is left for the fields outside `instances`. */
 const maxInstancesBytes = 60 * 1024;
 
-/** After an older member has refused the request, the agent does not try it again for this time. */
-const unsupportedMs = 60_000;
+/** The link carries 16 recovery requests at a time. The rest is left for failures and for the changes of callers. */
+const maxRequests = 12;
+
+/** If the members cannot be reached with a confirmation, the agent does not try one again for this time. */
+const suspendedMs = 60_000;
+
+/** After this many failed confirmations in a row, a whole instance shows whether other requests fail too. */
+const failuresBeforeTrial = 2;
 
 /** An instance that the members have accepted, with the lease that they gave it. */
 export interface LeasedInstance {
@@ -30,20 +36,40 @@ export interface LeasedInstance {
   readonly instance: HostedInstance;
 }
 
-interface Waiter extends LeasedInstance {
+export interface Candidate {
   readonly token: string | undefined;
   readonly signal: AbortSignal;
-  resolve(isConfirmed: boolean): void;
+  /** Returns the instance as it is now, or nothing if a confirmation can no longer restore it. */
+  read(): LeasedInstance | undefined;
+  onSend(leased: LeasedInstance): void;
+}
+
+/**
+ * - `unconfirmed`: the instance must be sent as a whole.
+ * - `trial`: the instance must be sent as a whole and at once. If that works, call `suspend`.
+ * - `interrupted`: another instance has ended the request, so this one needs a new request.
+ */
+type Outcome = 'confirmed' | 'unconfirmed' | 'trial' | 'interrupted';
+
+interface Waiter extends Candidate {
+  resolve(outcome: Outcome): void;
   reject(error: unknown): void;
 }
+
+type Batch = readonly (Waiter & LeasedInstance)[];
 
 export class Confirmations {
   readonly #members: MemberCalls;
   readonly #facilities: Facilities;
   readonly #pace: RecoveryPace;
+  /** The instances that are in no request yet. */
   readonly #waiting = new Set<Waiter>();
-  #isSending = false;
-  #unsupportedUntilMs = Number.NEGATIVE_INFINITY;
+  #isGathering = false;
+  #requests = 0;
+  /** The first request goes alone, so that a host with many tokens asks an older or overloaded member only once. */
+  #isServed = false;
+  #failuresInARow = 0;
+  #suspendedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(members: MemberCalls, facilities: Facilities, pace: RecoveryPace) {
     this.#members = members;
@@ -51,64 +77,109 @@ export class Confirmations {
     this.#pace = pace;
   }
 
-  /**
-   * @returns false if the instance must be sent as a whole
-   * @throws NoMemberError
-   */
-  confirm(leased: LeasedInstance, token: string | undefined, signal: AbortSignal): Promise<boolean> {
+  /** @throws NoMemberError */
+  confirm(candidate: Candidate): Promise<Outcome> {
     let stopListening = () => {};
-    const outcome = new Promise<boolean>((resolve, reject) => {
-      const waiter = { ...leased, token, signal, resolve, reject };
+    const outcome = new Promise<Outcome>((resolve, reject) => {
+      const waiter = { ...candidate, resolve, reject };
       this.#waiting.add(waiter);
-      stopListening = onAbort(signal, () => {
+      stopListening = onAbort(candidate.signal, () => {
         this.#waiting.delete(waiter);
         reject(new NoMemberError('No member has responded in time.'));
       });
     });
-    if (!this.#isSending) void this.#sendAll();
+    if (!this.#isGathering) void this.#gather();
     return outcome.finally(stopListening);
   }
 
-  /** Sends one request at a time, so that a host with many tokens asks an older or overloaded member only once. */
-  async #sendAll(): Promise<void> {
-    this.#isSending = true;
-    await sleep(this.#facilities, gatherMs);
-    while (this.#waiting.size > 0) await this.#settle(nextBatchOf([...this.#waiting]));
-    this.#isSending = false;
+  /** Leaves all instances unconfirmed for a while, because a member or a proxy does not take confirmations. */
+  suspend(): void {
+    this.#suspendedUntilMs = this.#facilities.monotonicMs() + suspendedMs;
+    this.#failuresInARow = 0;
   }
 
-  async #settle(batch: readonly Waiter[]): Promise<void> {
-    // The results of an aborted instance may be outdated, so the request ends. The other instances then get a new one.
+  async #gather(): Promise<void> {
+    this.#isGathering = true;
+    await sleep(this.#facilities, gatherMs);
+    this.#isGathering = false;
+    this.#sendWaiting();
+  }
+
+  #sendWaiting(): void {
+    while (this.#waiting.size > 0 && this.#requests < (this.#isServed ? maxRequests : 1)) {
+      void this.#settle(this.#takeBatch());
+    }
+    if (this.#requests === 0) this.#isServed = false;
+  }
+
+  /** Takes the first waiter, and as many further waiters with its token as fit into one request, with their results of now. */
+  #takeBatch(): Batch {
+    const waiting = [...this.#waiting];
+    const isSuspended = this.#facilities.monotonicMs() < this.#suspendedUntilMs;
+    const batch: Batch[number][] = [];
+    let bytes = 0;
+    for (const waiter of waiting.filter(({ token }) => token === waiting[0]?.token)) {
+      const leased = isSuspended ? undefined : waiter.read();
+      if (leased) {
+        bytes += Buffer.byteLength(JSON.stringify(toUnchanged(leased))) + 1;
+        if (batch.length === maxConfirmedInstances || (batch.length > 0 && bytes > maxInstancesBytes)) break;
+        batch.push({ ...waiter, ...leased });
+      } else {
+        waiter.resolve('unconfirmed');
+      }
+      this.#waiting.delete(waiter);
+    }
+    return batch;
+  }
+
+  async #settle(batch: Batch): Promise<void> {
+    const [first] = batch;
+    if (!first) return;
+    this.#requests++;
+    // The results of an aborted instance may be outdated, so the request ends.
     const ending = new Ending(batch.map(({ signal }) => signal));
     try {
-      const confirmed = await this.#send(batch, ending.signal);
-      for (const [position, { resolve }] of batch.entries()) resolve(confirmed[position] === true);
+      const confirmed = await this.#pace.runNow(ending.signal, () => this.#send(first, batch, ending.signal));
+      for (const [position, { resolve }] of batch.entries()) {
+        resolve(confirmed[position] === true ? 'confirmed' : 'unconfirmed');
+      }
     } catch (error) {
-      if (ending.signal.aborted) return;
-      for (const { reject } of batch) reject(error);
-    } finally {
-      ending.release();
+      for (const { resolve, reject } of batch) {
+        if (ending.signal.aborted) resolve('interrupted');
+        else reject(error);
+      }
     }
-    for (const waiter of batch) this.#waiting.delete(waiter);
+    ending.release();
+    this.#requests--;
+    this.#sendWaiting();
   }
 
-  async #send(batch: readonly Waiter[], signal: AbortSignal): Promise<ConfirmationResult['confirmed']> {
-    const [first] = batch;
-    if (!first || this.#facilities.monotonicMs() < this.#unsupportedUntilMs) return [];
+  async #send(first: Batch[number], batch: Batch, signal: AbortSignal): Promise<ConfirmationResult['confirmed']> {
+    for (const { onSend, lease, instance } of batch) onSend({ lease, instance });
     const body = toConfirmation(first.instance, batch);
     const request = { method: 'PUT', path: confirmationPath, token: first.token, body, signal } as const;
-    return this.#pace.run(signal, async () => {
-      try {
-        const result = await this.#members.send<ConfirmationResult | null>({ ...request, isRecovery: true });
-        return result?.confirmed ?? [];
-      } catch (error) {
-        if (!(error instanceof RefusalError)) throw error;
-        if (error.status === 429) throw new NoMemberError(error.message);
-        // The refusal of one token says nothing about the others. Each whole instance then gets its own refusal.
-        if (!error.isOfToken) this.#unsupportedUntilMs = this.#facilities.monotonicMs() + unsupportedMs;
-        return [];
+    let confirmed: ConfirmationResult['confirmed'] = [];
+    try {
+      const result = await this.#members.send<ConfirmationResult | null>({ ...request, isRecovery: true });
+      confirmed = result?.confirmed ?? [];
+    } catch (error) {
+      if (signal.aborted) throw error;
+      if (!(error instanceof RefusalError) || error.status === 429) {
+        this.#noteFailure(first);
+        throw error instanceof RefusalError ? new NoMemberError(error.message) : error;
       }
-    });
+      // The refusal of one token says nothing about the others. Each whole instance then gets its own refusal.
+      if (!error.isOfToken) this.suspend();
+    }
+    this.#isServed = true;
+    this.#failuresInARow = 0;
+    return confirmed;
+  }
+
+  /** Requests that fail together count as one failure. */
+  #noteFailure(first: Waiter): void {
+    this.#isServed = false;
+    if (this.#pace.pauseMs === 0 && ++this.#failuresInARow >= failuresBeforeTrial) first.resolve('trial');
   }
 }
 
@@ -128,16 +199,4 @@ export function toConfirmation(sender: HostedInstance, instances: readonly Lease
 function toUnchanged({ lease, instance: { checks, maintenance } }: LeasedInstance): UnchangedInstance {
   const in_maintenance = maintenance === undefined ? undefined : maintenance !== null;
   return { ...lease, in_maintenance, results: checks.map(({ status, output }) => ({ status, output })) };
-}
-
-/** Returns the first waiter, and as many further waiters with its token as fit into one request. */
-function nextBatchOf(waiting: readonly Waiter[]): Waiter[] {
-  const batch: Waiter[] = [];
-  let bytes = 0;
-  for (const waiter of waiting.filter(({ token }) => token === waiting[0]?.token)) {
-    bytes += Buffer.byteLength(JSON.stringify(toUnchanged(waiter))) + 1;
-    if (batch.length === maxConfirmedInstances || (batch.length > 0 && bytes > maxInstancesBytes)) break;
-    batch.push(waiter);
-  }
-  return batch;
 }

@@ -32,18 +32,21 @@ export class RecoveryPace {
   /** @throws NoMemberError during a pause or if the signal is aborted, and what `send` throws */
   async run<T>(signal: AbortSignal, send: () => Promise<T>): Promise<T> {
     try {
-      return await this.#lane.run(signal, () => this.#sendUnlessPaused(signal, send));
+      return await this.#lane.run(signal, () => this.runNow(signal, send));
     } catch (error) {
       throw error === signal.reason ? new NoMemberError('No member has responded in time.') : error;
     }
   }
 
-  /** Call this when a member responds again after an outage. */
-  endPause(): void {
+  /** Call this when a member responds again after an outage, or has accepted a write. Returns whether there was a pause. */
+  endPause(): boolean {
+    const wasPaused = this.pauseMs > 0;
     this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
+    return wasPaused;
   }
 
-  async #sendUnlessPaused<T>(signal: AbortSignal, send: () => Promise<T>): Promise<T> {
+  /** Like `run`, for a sender that limits its requests itself. */
+  async runNow<T>(signal: AbortSignal, send: () => Promise<T>): Promise<T> {
     if (this.pauseMs > 0) throw new NoMemberError('The agent waits, because no member has served its last request.');
     try {
       const result = await send();

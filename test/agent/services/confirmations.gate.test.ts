@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { NoMemberError } from '../../../src/agent/member-link.ts';
+import { type MemberRequest, NoMemberError } from '../../../src/agent/member-link.ts';
 import { confirmationPath } from '../../../src/shared/model/nodes/confirmations.ts';
 import { type HostedCheck, hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
@@ -92,6 +92,7 @@ test('an older member is asked once without a warning, and an upgraded member is
   expect(host.warnings).toEqual([]);
 });
 
+const isOfService = ({ path, body }: MemberRequest) => path === confirmationPath || Boolean(Object(body).service);
 const overloaded = () => Promise.reject(new NoMemberError('This member is overloaded.'));
 const tooMany = () => ({ status: 429, headers: {}, body: 'Too many requests.' });
 
@@ -99,14 +100,15 @@ test.each([overloaded, tooMany])(
   'an agent that is refused backs off, and keeps its one request (%o)',
   async (refuse) => {
     const { host, written, confirmed, statuses } = await restarted(20);
-    host.intercept = ({ path }) => (path === confirmationPath ? refuse() : undefined);
+    host.intercept = (request) => (isOfService(request) ? refuse() : undefined);
     await host.pass(60);
     const timesMs = host.sentTo(confirmationPath).map(({ atMs }) => atMs);
     const pauses = timesMs.slice(1).map((atMs, at) => Math.floor((atMs - (timesMs[at] ?? 0)) / 1_000));
     expect(pauses).toEqual([1, 3, 6, 12, 22]);
     host.intercept = () => undefined;
     await host.pass(30);
-    expect([new Set(confirmed()), written(), host.warnings]).toEqual([new Set([20]), [], []]);
+    // Each failed confirmation but the first is followed by one whole instance.
+    expect([new Set(confirmed()), written().length, host.warnings]).toEqual([new Set([20]), 5, []]);
     expect(await statuses()).toEqual(Array(20).fill('up'));
   },
 );
@@ -126,8 +128,9 @@ test('an overloaded older member gets only a few requests in each round', async 
 
 test('the change of a caller does not wait for the end of a pause', async () => {
   const { host, statuses } = await restarted(2);
-  host.intercept = ({ path }) => (path === confirmationPath ? overloaded() : undefined);
+  host.intercept = (request) => (isOfService(request) ? overloaded() : undefined);
   await host.pass(30);
+  host.intercept = () => undefined;
   const failing = { node, claim: { id: 'boot' }, ...webOf('0', { status: 'critical' }) };
   const outcomes: boolean[] = [];
   await host.registrar.propose('0', {
@@ -140,7 +143,7 @@ test('the change of a caller does not wait for the end of a pause', async () => 
 
 test('a check that fails during a pause is reported as failed, and its instance is never up', async () => {
   const { member, host, statuses } = await restarted(2);
-  host.intercept = ({ path }) => (path === confirmationPath ? overloaded() : undefined);
+  host.intercept = (request) => (isOfService(request) ? overloaded() : undefined);
   await host.pass(5);
   await host.set('0', webOf('0', { status: 'critical' }));
   host.intercept = () => undefined;
@@ -149,4 +152,90 @@ test('a check that fails during a pause is reported as failed, and its instance 
   const { changes } = (await member.current.member.registry.history({ services: ['web'] })).value;
   const failed = changes.filter(({ record }) => record.id.startsWith('0-')).map(({ record }) => record.status);
   expect(failed.slice(0, failed.indexOf('unknown'))).toEqual(['unhealthy']);
+});
+
+const page = () => ({ status: 200, headers: {}, body: '<html>Welcome</html>' });
+
+test.each([overloaded, tooMany, page])('a proxy that fails only confirmations delays little (%o)', async (refuse) => {
+  const { host, confirmed, statuses } = await restarted(6);
+  host.intercept = ({ path }) => (path === confirmationPath ? refuse() : undefined);
+  await host.pass(6);
+  expect([confirmed(), await statuses(), host.warnings]).toEqual([[6, 6], Array(6).fill('up'), []]);
+});
+
+test('a failure skips the pause, and its accepted write ends the pause for the others', async () => {
+  const { host, written, statuses } = await restarted(3);
+  host.intercept = (request) => (isOfService(request) ? overloaded() : undefined);
+  await host.pass(30);
+  host.intercept = () => undefined;
+  host.sent.length = 0;
+  await host.set('0', webOf('0', { status: 'critical' }));
+  expect(await statuses()).toEqual(['unhealthy', 'unknown', 'unknown']);
+  await host.pass(1);
+  expect([written(), await statuses()]).toEqual([['0'], ['unhealthy', 'up', 'up']]);
+});
+
+test('under overload, a failure skips the pause only once, and a warning does not skip it', async () => {
+  const { host, written } = await restarted(3);
+  host.intercept = (request) => (isOfService(request) ? overloaded() : undefined);
+  await host.pass(30);
+  host.sent.length = 0;
+  await host.set('0', webOf('0', { status: 'critical' }));
+  await host.set('0', webOf('0', { status: 'critical', output: 'still down' }));
+  await host.set('1', webOf('1', { status: 'warning' }));
+  await host.pass(10);
+  expect(written()).toEqual(['0']);
+});
+
+/** Returns a host with a token for each service, whose first slow request is in progress. Each takes 500 ms. */
+async function recoveringSlowly(isOlder = false) {
+  const recovering = await restarted(24, webOf, true);
+  const { host } = recovering;
+  host.delayMsOf = (request) => (isOfService(request) ? 500 : 0);
+  if (isOlder) host.intercept = ({ path }) => (path === confirmationPath ? unsupported : undefined);
+  while (!host.sent.some(isOfService)) await host.pass(0.05);
+  const tokensInUse = host.sent.filter(isOfService).map(({ token }) => token);
+  const [queued = ''] = [...host.tokens].findLast(([, token]) => !tokensInUse.includes(token)) ?? [];
+  return { ...recovering, queued };
+}
+
+test('the confirmations of different tokens go side by side after the first response', async () => {
+  const { host, confirmed, statuses } = await recoveringSlowly();
+  expect(confirmed()).toEqual([1]);
+  await host.pass(2);
+  expect(await statuses()).toEqual(Array(24).fill('up'));
+});
+
+test('a confirmation carries the results of the moment at which it is sent', async () => {
+  const { host, queued, written, statuses } = await recoveringSlowly();
+  host.services.set(queued, webOf(queued, { status: 'critical' }));
+  await host.pass(15);
+  expect([written(), await statuses()]).toEqual([[], ['unhealthy', ...Array(23).fill('up')]]);
+});
+
+test.each([false, true])('a failure does not wait behind queued requests (older member: %s)', async (isOlder) => {
+  const { host, queued, statuses } = await recoveringSlowly(isOlder);
+  await host.set(queued, webOf(queued, { status: 'critical' }));
+  await host.pass(0.5);
+  expect(await statuses()).toContain('unhealthy');
+});
+
+test.each([false, true])('a removal does not wait behind queued requests (older member: %s)', async (isOlder) => {
+  const { host, queued, statuses } = await recoveringSlowly(isOlder);
+  void host.registrar.propose(queued, {
+    token: host.tokens.get(queued),
+    prepare: async () => null,
+    commit: () => void host.services.delete(queued),
+  });
+  await host.pass(0);
+  expect(await statuses()).toHaveLength(23);
+});
+
+test('a service whose caller is refused while it is queued still recovers', async () => {
+  const { host, queued, statuses } = await recoveringSlowly();
+  const proposal = { token: undefined, prepare: () => Promise.reject(new Error('No right.')), commit() {} };
+  const refused = expect(host.registrar.propose(queued, proposal)).rejects.toThrow('No right.');
+  await host.pass(15);
+  await refused;
+  expect(await statuses()).toEqual(Array(24).fill('up'));
 });

@@ -5,6 +5,7 @@ import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
 import { HostProblems } from '../../../src/agent/services/problems.ts';
 import { Registrar } from '../../../src/agent/services/registrar.ts';
 import { nodeSlot } from '../../../src/agent/services/slot.ts';
+import { sleep } from '../../../src/client/calls/facilities.ts';
 import type { HostedInstance } from '../../../src/shared/model/nodes/hosted.ts';
 import { call } from '../../harness/rest.ts';
 import { ManualTime } from './manual-time.ts';
@@ -29,6 +30,8 @@ export class ScriptedHost {
   readonly registrar: Registrar;
   /** Returns or throws the outcome of a request in place of the member. */
   intercept: (request: MemberRequest) => MemberResponse | Promise<MemberResponse> | undefined = () => undefined;
+  /** Returns how long a request takes to reach the member. */
+  delayMsOf: (request: MemberRequest) => number = () => 0;
   readonly #member: RestartingMember;
   readonly #pending = new Set<Promise<unknown>>();
 
@@ -79,6 +82,8 @@ export class ScriptedHost {
     this.sent.push({ ...request, atMs: this.time.monotonicMs() });
     const intercepted = this.intercept(request);
     if (intercepted) return intercepted;
+    const delayMs = this.delayMsOf(request);
+    if (delayMs > 0) await sleep(this.time, delayMs);
     const { method, path, token, body } = request;
     if (!this.#member.running) throw new NoMemberError('The members are down.');
     const headers: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
