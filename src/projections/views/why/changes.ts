@@ -68,7 +68,7 @@ function describeStart({ registration: { version } }: Instance, hasOtherVersion:
 function describeChange(event: RegistryEvent, replaced: Instance, removal?: RegistryEvent): Description | undefined {
   const { instance } = event;
   if (isRemoval(event)) return describeRemoval(event);
-  if (bootedHostsOf(event).length > 0) return { kind: 'boot', words: 'rebooted' };
+  if (bootedHostsOf(event).length > 0) return describeBoot(instance, replaced);
   for (const [kind, verb, read] of identities) {
     const [before, after] = [read(replaced), read(instance)];
     if (before !== after) return { kind, before, after, words: `${verb} ${after ?? 'none'}` };
@@ -87,6 +87,13 @@ const identities = [
   ['release', 'deployed with version', ({ registration }: Instance) => registration.version],
   ['address', 'got the address', ({ registration }: Instance) => addressOf(registration)],
 ] as const;
+
+/** After a quick reboot, one event can be the only record of both the boot and a process that has not started again. */
+function describeBoot(instance: Instance, previous: Instance): Description {
+  const state = isNodeInstance(instance.registration) ? undefined : describeState(instance, previous);
+  if (state?.kind === 'failure') return { kind: 'failure', words: `${state.words} after a reboot` };
+  return { kind: 'boot', words: 'rebooted' };
+}
 
 function describeRemoval(event: RegistryEvent): Description {
   if (event.type === 'expired') return { kind: 'failure', words: 'expired' };
