@@ -49,9 +49,12 @@ export function findWorkingCalls({ calls, catalog }: CallRecords, failing: Repor
   return [...groupBy(failing, callerKeyOf).values()].flatMap((own) => {
     const { caller, name: called, calledIn } = own[0] as StoredCallReport;
     const fromMs = Math.min(...own.map(({ reportedMs }) => reportedMs));
+    // The later calls to a failing instance belong to another period than its failures.
+    const failingIds = new Set(own.map(({ id }) => id));
     return [...(calls?.callReports.from(caller) ?? [])].flatMap((each) => {
       if (each.name !== called || each.calledIn !== calledIn || each.reportedMs < fromMs) return [];
       const { name, id, failures, laterAttempts = 0, laterFirstAttempts } = each;
+      if (failingIds.has(id)) return [];
       const counts = failures > 0 && { calls: laterAttempts, first_attempts: laterFirstAttempts };
       const working = { ...each, ...counts, failures: 0, first_failures: 0, failure: undefined, mixed_failures: false };
       return working.calls > 0 && catalog.headerOf(name, id) ? working : [];
