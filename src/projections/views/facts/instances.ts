@@ -55,7 +55,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
   const earlier = yield* findingEarlierFailures(scene, losses);
   return [
     ...(yield* describingLosses(scene, losses, earlier)),
-    ...factsOfSilentStarts(losses),
+    ...factsOfAwaited(scene, losses),
     ...(yield* describingForgotten(forgotten)),
     ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
     ...(warned.size > maxReasons ? [factOfWarning('', [...warned.values()].slice(maxReasons).flat())] : []),
@@ -141,11 +141,20 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
   });
 }
 
-/** The sentence on a silence covers old and new instances alike. */
-function factsOfSilentStarts(losses: readonly Loss[]): FoundFact[] {
-  const silent = losses.filter(({ kind, isStart }) => isStart && kind === 'heartbeats');
-  const labels = silent.map(({ instance }) => labelOf(instance));
-  return labels[0] ? [{ kind: 'loss', subject: labels[0], text: `${subjectOf(labels)} had not become ready.` }] : [];
+/** The sentence on a silence covers all instances alike, but the verdict does not count the awaited ones as failed. */
+function factsOfAwaited({ roster }: Scene, losses: readonly Loss[]): FoundFact[] {
+  const silent = losses.filter(({ kind }) => kind === 'heartbeats');
+  const isExpectedBack = ({ instance, isStart }: Loss): boolean =>
+    !isStart && !instance.maintenance?.draining && roster?.vacancies.get(idOf(instance))?.kind === 'awaited';
+  const state = (some: readonly Loss[], words: string): FoundFact[] => {
+    const labels = some.map(({ instance }) => labelOf(instance));
+    return labels[0] ? [{ kind: 'loss', subject: labels[0], text: `${subjectOf(labels)} ${words}.` }] : [];
+  };
+  const starts = silent.filter(({ isStart }) => isStart);
+  return [
+    ...state(starts, 'had not become ready'),
+    ...state(silent.filter(isExpectedBack), 'had not returned from a drain or a restart'),
+  ];
 }
 
 function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {
