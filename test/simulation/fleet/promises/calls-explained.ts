@@ -6,7 +6,7 @@ import { type Fleet, firstProgram } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Reports } from '../reports.ts';
 import { SeenCalls } from '../seen-calls.ts';
-import { deaths, type Place } from '../truth.ts';
+import { deaths, type HiddenFault, type Place } from '../truth.ts';
 import { firstReportMs } from './calls-claimed.ts';
 
 /** A survivor proves something only when it has worked for this long. */
@@ -18,7 +18,8 @@ const stopMs = 1_000;
 /** The table of changes shows a restart with one of these kinds. */
 const ofRestart: readonly string[] = ['restart', 'address', 'stop', 'undrain', 'update'];
 
-const passesOn = ({ hiddenFault }: Place): boolean => hiddenFault?.kind === '502' || hiddenFault?.kind === 'database';
+const isPassedOn = (fault: HiddenFault | undefined): boolean => fault?.kind === '502' || fault?.kind === 'database';
+const passesOn = ({ hiddenFault }: Place): boolean => isPassedOn(hiddenFault);
 
 /** Judges the causes that `why` gives for the failing calls of one service. */
 export class CallsExplained {
@@ -54,8 +55,10 @@ export class CallsExplained {
   }
 
   /** The path leads as far as the failing calls, and on to a database that is known to be dead. */
-  #judgeDepth(known: readonly Service[], path: readonly string[] = []): void {
+  #judgeDepth(chain: readonly Service[], path: readonly string[] = []): void {
     const { story, truth } = this.#fleet;
+    const end = chain.findIndex((called, at) => this.#hasFailedFirst(chain[at - 1] ?? this.#service, called));
+    const known = end < 0 ? chain : chain.slice(0, end);
     const last = known.at(-1) ?? this.#service;
     const database = truth.placesOf(last.uses);
     const isDead = database.length > 0 && database.every((place) => isKnown(truth, place, deaths));
@@ -64,6 +67,15 @@ export class CallsExplained {
     if (!deepest) return;
     const message = `why leads along [${path}] from ${this.#service.label}, and not to ${deepest.name}`;
     story.expect('5-deepest-omitted', path.includes(deepest.name), message);
+  }
+
+  /** A service did not cause the outage of its caller if all processes of the caller already had a fault of their own. */
+  #hasFailedFirst(caller: Service, called: Service): boolean {
+    const { truth } = this.#fleet;
+    const calledMs = new SeenCalls(truth, truth.placesOf(called.label)).allFailSinceMs();
+    const isOwnAndEarlier = (fault: HiddenFault) =>
+      !isPassedOn(fault) && fault.share === undefined && fault.fromMs < calledMs && calledMs < fault.untilMs;
+    return truth.placesOf(caller.label).every(({ hiddenFaults }) => hiddenFaults.some(isOwnAndEarlier));
   }
 
   /** Each service of the path calls or uses the next one, which has had trouble. */

@@ -114,8 +114,11 @@ export class WhyComplete {
   #ofHosts({ places, serving, unreplaced }: Capacity, { overview }: Reports): Statement[] {
     const { name, label, isHosted } = this.#service;
     const report = 'the overview';
-    const { node_problems = [], drained_nodes = [], silences = [] } = overview;
-    const isDrained = (place: Place) => place.answers && place.has('drain');
+    const { node_problems = [], drained_nodes = [], drained_instances = [], silences = [] } = overview;
+    // An operator can ask for the drain of a process that has never registered, and of which the registry knows nothing.
+    const isListed = ({ host, ids }: Place) =>
+      drained_instances.some(({ id }) => ids.includes(id)) || drained_nodes.some(({ node }) => node === host);
+    const isDrained = (place: Place) => place.answers && place.has('drain') && isListed(place);
     const own = isHosted
       ? places.filter((each) => serving.includes(each) || unreplaced.includes(each) || isDrained(each))
       : [];
