@@ -3,7 +3,7 @@ import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
 import { digits } from './report/table.ts';
 import type { Column, Row, Stage } from './scenario.ts';
-import type { System } from './systems/system.ts';
+import type { Handled, System } from './systems/system.ts';
 
 /** Which members are asked, each by an equal share. */
 export type Via = 'leader' | 'follower' | 'all';
@@ -39,6 +39,11 @@ export interface Case {
   readonly reference?: Contender | undefined;
   /** How long each contender has this load before its first round, if not for the usual time of its system. */
   readonly firstWarmUpMs?: number;
+  /**
+   * True if the load makes Manifest take snapshots. A snapshot that became due in one round can begin as soon as the members
+   * continue, and its cost would then escape the measurement. So Manifest's later rounds begin at once, without a warm-up.
+   */
+  readonly causesSnapshots?: boolean;
 }
 
 const throughputColumns: readonly Column[] = [
@@ -183,14 +188,28 @@ async function measureUnderOneLeader(
       if ('error' in measured) throw measured.error;
       return measured.found;
     }
+    lastCounts.delete(system);
     stage.say(`  ${one.name}, ${operation}: there was an election; once more`);
   }
+}
+
+interface Counts {
+  readonly handled: Handled;
+  readonly revision: number;
+}
+
+const lastCounts = new WeakMap<System, Counts>();
+
+async function readCounts(system: System): Promise<Counts> {
+  const counts = { handled: await system.handled(), revision: await system.revision() };
+  lastCounts.set(system, counts);
+  return counts;
 }
 
 /** One run with one system: the others are stopped meanwhile. */
 async function measure(
   stage: Stage,
-  { inFlight, via, firstWarmUpMs }: Case,
+  { inFlight, via, firstWarmUpMs, causesSnapshots }: Case,
   contender: Contender,
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
@@ -200,30 +219,28 @@ async function measure(
   const { warmUpMs, durationMs } = stage.settings;
   const load = (forMs: number) =>
     stage.load({ targets, request, inFlight, durationMs: forMs, numbers: contender.numbers() });
-  const handledBefore = await system.handled();
-  const revisionBefore = await system.revision();
+  const beginsAtOnce = causesSnapshots && system.name === 'manifest' && !isFirst;
+  const before = (beginsAtOnce && lastCounts.get(system)) || (await readCounts(system));
   const compiling = isFirst ? await load(firstWarmUpMs ?? usualFirstWarmUpMs[system.name]) : null;
-  const warmedUp = await load(warmUpMs);
+  const warmedUp = beginsAtOnce ? null : await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());
   const result = await load(durationMs);
   const cpu = cpuSecondsOf(system.pids()) - cpuBefore;
   const slack = cutOffRuns * inFlight + (compiling ? inFlight : 0);
-  const requests = (compiling?.operations ?? 0) + warmedUp.operations + result.operations;
+  const requests = (compiling?.operations ?? 0) + (warmedUp?.operations ?? 0) + result.operations;
+  const { handled, revision } = await readCounts(system);
   if (request.kind === 'rest' || request.call === 'unary') {
-    const handled = await system.handled();
     expectBetween(
       `requests that ${system.name} answered`,
-      handled.ok - handledBefore.ok,
+      handled.ok - before.handled.ok,
       request.kind === 'grpc' && request.lease === 'new' ? 2 * requests : requests,
       slack + ownRequests,
     );
-    expectBetween(`requests that ${system.name} failed`, handled.failed - handledBefore.failed, 0, slack);
+    expectBetween(`requests that ${system.name} failed`, handled.failed - before.handled.failed, 0, slack);
   }
-  if (contender.growsRevision) {
-    const grown = (await system.revision()) - revisionBefore;
-    expectBetween(`revisions of ${system.name}`, grown, requests, slack);
-  }
+  if (contender.growsRevision)
+    expectBetween(`revisions of ${system.name}`, revision - before.revision, requests, slack);
   await contender.check?.(startedAt, result.operations * operationsPerRequest);
   return { values: roundOf(result, cpu, operationsPerRequest), generator: result.generator };
 }
