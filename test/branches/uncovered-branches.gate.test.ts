@@ -21,7 +21,7 @@ describe('the branches that test/branches/README.md lists as uncovered', () => {
   test('are of the folders that are measured, and each is listed once', () => {
     for (const { file } of listed)
       expect(file).toMatch(
-        /^src\/(consensus\/raft|shared\/(base|model|consul|search)|state\/(instance-encoding|registry)|projections\/(history|views))\//,
+        /^src\/(consensus\/raft|shared\/(base|replicated|model|consul|search)|state\/(instance-encoding|registry)|projections\/(history|views))\//,
       );
     expect(new Set(listed.map((each) => JSON.stringify(each))).size).toBe(listed.length);
   });

@@ -56,7 +56,7 @@ test('the registration and doctor warn of the same misleading tags, and of no ot
   const { out } = await run(['doctor', '--url', running.url]);
   const lines = out.match(/^meta .*/gm) ?? [];
   for (const [name, [, warning]] of Object.entries({ ...cases, 'of-consul': [[], 'sets no environment'] as const })) {
-    const own = lines.filter((line) => new RegExp(` ${name}[,:]`).test(line));
+    const own = lines.filter((line) => new RegExp(` ${name}(,|:| and )`).test(line));
     expect(own, name).toEqual(warning ? [expect.stringContaining(warning)] : []);
   }
 });

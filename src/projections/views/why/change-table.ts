@@ -28,7 +28,7 @@ const successionMs = 60_000;
 export interface TableQuery extends Omit<Problem, 'fromMs'> {
   /** The times at which the problem, or a part of it, began. */
   readonly beginnings: readonly number[];
-  /** The earliest event of the service that the explanation has read. */
+  /** The first start of the service, if the explanation has read that far back. Other previews do not count. */
   readonly first: RegistryEvent | undefined;
 }
 
@@ -72,7 +72,7 @@ const isRequested = ({ kind }: Change): boolean => kind !== 'crash' && kind !== 
  * Returns when that setup ended. It is 0 if nothing else has changed before the problem, since the start is then the trigger.
  */
 function findEndOfSetup(changes: readonly Change[], { service, beginnings, first }: TableQuery): number {
-  if (first?.type !== 'registered' || first.serviceSize !== 1) return 0;
+  if (!first) return 0;
   const [endMs, beganMs] = [first.atMs + togetherMs, Math.min(...beginnings)];
   const isOwn = ({ event }: Change): boolean => event.instance.registration.name === service;
   const followsSetup = ({ kind, event: { atMs } }: Change): boolean =>

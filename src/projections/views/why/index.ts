@@ -15,6 +15,7 @@ import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { namedEnvironmentOf, verdictIn } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
@@ -282,8 +283,11 @@ async function addChanges(
   problem: Problem | undefined,
   draft: Draft,
 ): Promise<Draft> {
-  const table =
-    problem && (await makeChangeTable(sources, { ...problem, service: past.service, first: past.events[0] }));
+  const isOwn = ({ registration: { metadata } }: Instance): boolean =>
+    metadata.environment === problem?.environment || !isPreview(metadata.environment);
+  const hasRun = past.unseen > 0 || past.initial.some(isOwn);
+  const first = hasRun ? undefined : past.events.find(({ instance }) => isOwn(instance));
+  const table = problem && (await makeChangeTable(sources, { ...problem, service: past.service, first }));
   const earlier = listEarlierChanges(table?.changes ?? [], Math.min(...(problem?.beginnings ?? [])), draft.facts);
   const facts = [...earlier, ...draft.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
   return { ...draft, facts, ...table };

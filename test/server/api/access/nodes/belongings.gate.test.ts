@@ -106,7 +106,7 @@ test('a node without an agent keeps its token while its program or its session l
   const token = await apis.secured.create('bare', { node: 'bare', write: ['*'], write_keys: [''] });
   await succeed(apis.url, token, ['POST', '/services', program('live')]);
   const id = await createSession(apis.url, token, { TTL: '60s' });
-  expect((await asAdmin('DELETE', '/nodes/bare')).body.message).toMatch(`instance live/program, session ${id}`);
+  expect((await asAdmin('DELETE', '/nodes/bare')).body.message).toMatch(`instance live/program and session ${id}`);
   await succeed(apis.url, token, ['DELETE', '/services/live/program']);
   expect((await asAdmin('DELETE', '/nodes/bare')).body.message).toMatch(`session ${id}`);
   for (const verb of ['renew', 'destroy']) await succeed(apis.url, token, ['PUT', `/session/${verb}/${id}`]);
