@@ -13,7 +13,7 @@ import time
 import google
 import grpc
 
-PROTO = pathlib.Path(__file__).resolve().parents[2] / "proto"
+PROTO = pathlib.Path(__file__).resolve().parents[3] / "proto"
 WAIT_SECONDS = 20
 
 # google/rpc/status.proto as in googleapis-common-protos. It is compiled with the public files, so that a file of the

@@ -8,6 +8,8 @@ export const patienceMs = 600_000;
 export class UsualNumber {
   least = 0;
   most: number;
+  /** The most places that have served side by side, however briefly. */
+  peak = 0;
   readonly #first: number;
   #lookMs = 0;
   #servesSinceMs = Infinity;
@@ -28,6 +30,7 @@ export class UsualNumber {
     const resized = (times: readonly number[], length: number, fromMs: number, ageMs: number) =>
       Array.from({ length }, (_, at) => times[at] ?? fromMs + Math.min(patienceMs, ageMs));
     const hasGap = certain === 0;
+    this.peak = Math.max(this.peak, certain);
     this.#servesSinceMs = hasGap ? Infinity : Math.min(this.#servesSinceMs, nowMs);
     this.most = Math.max(this.most, dueOf(this.#earliestMs), hasGap ? possible : 0);
     this.#earliestMs = resized(this.#earliestMs, possible, this.#lookMs, this.#lookMs - this.#servesSinceMs);

@@ -98,7 +98,9 @@ export class TroubleReported {
     const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
     const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
     const { workers, hasNewIds, keepsEarlierIds } = this.#service;
-    const most = keepsEarlierIds ? places.flatMap(({ ids }) => ids).length : usual.most * workers;
+    // The instances of a recent scale-out count too if they have failed, because the reports then name them.
+    const named = Math.min(usual.peak * workers, (verdict?.serving ?? 0) + (verdict?.failed ?? 0));
+    const most = keepsEarlierIds ? places.flatMap(({ ids }) => ids).length : Math.max(usual.most * workers, named);
     if (changing.length === 0) story.expect('4-invented-loss', stated <= most, `${states}, which is at most ${most}`);
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;
