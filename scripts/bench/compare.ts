@@ -3,7 +3,7 @@ import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
 import { digits } from './report/table.ts';
 import type { Column, Row, Stage } from './scenario.ts';
-import type { Handled, System } from './systems/system.ts';
+import type { System } from './systems/system.ts';
 
 /** Which members are asked, each by an equal share. */
 export type Via = 'leader' | 'follower' | 'all';
@@ -39,11 +39,6 @@ export interface Case {
   readonly reference?: Contender | undefined;
   /** How long each contender has this load before its first round, if not for the usual time of its system. */
   readonly firstWarmUpMs?: number;
-  /**
-   * True if the load makes Manifest take snapshots. A snapshot that became due in one round can begin as soon as the members
-   * continue, and its cost would then escape the measurement. So Manifest's later rounds begin at once, without a warm-up.
-   */
-  readonly causesSnapshots?: boolean;
 }
 
 const throughputColumns: readonly Column[] = [
@@ -99,43 +94,72 @@ const usualFirstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
 
 export type Round = Readonly<Record<string, number>>;
 
+/** The rounds of each contender. The key names its case, its system and its operation. */
+type Measurements = Map<string, { readonly rounds: readonly Round[]; readonly generator: string }>;
+
+const keyOf = ({ name }: Case, { system, operation }: Contender): string => `${name}/${labelOf(system)}/${operation}`;
+
 /**
  * Measures all contenders of each case in turn, several rounds, each time with the other systems stopped.
  * @throws Error when the systems' own counts do not agree with what the generators saw
  */
 export async function compare(stage: Stage, cases: readonly Case[]): Promise<Row[]> {
-  const rows: Row[] = [];
+  const measured: Measurements = new Map();
+  await measureCases(stage, cases, stage.settings.rounds, measured);
+  return cases.flatMap((one) => listRows(one, measured));
+}
+
+/**
+ * Works like `compare`, but with `--previous`, the second half of the rounds has new clusters in the opposite order. The
+ * cluster that starts first can be several per cent slower, whichever build it runs.
+ */
+export async function compareInBothOrders(stage: Stage, start: () => Promise<readonly Case[]>): Promise<Row[]> {
+  const { rounds, previous } = stage.settings;
+  const cases = await start();
+  if (previous === undefined || rounds < 2) return compare(stage, cases);
+  const measured: Measurements = new Map();
+  await measureCases(stage, cases, Math.ceil(rounds / 2), measured);
+  const systems = new Set(cases.flatMap(({ contenders }) => contenders.map(({ system }) => system)));
+  await stage.onlyRuns(...systems);
+  await stage.end(...systems);
+  stage.startsPreviousFirst = true;
+  await measureCases(stage, await start(), Math.floor(rounds / 2), measured);
+  return cases.flatMap((one) => listRows(one, measured));
+}
+
+async function measureCases(
+  stage: Stage,
+  cases: readonly Case[],
+  rounds: number,
+  measured: Measurements,
+): Promise<void> {
   for (const one of cases) {
-    const rounds = one.contenders.map((): Round[] => []);
-    const generators = one.contenders.map(() => '');
-    for (let round = 0; round < stage.settings.rounds; round++) {
-      const order = [...one.contenders.entries()];
+    for (let round = 0; round < rounds; round++) {
       // Forwards and backwards in turn, so that neither always follows the other.
-      if (round % 2 === 1) order.reverse();
-      for (const [i, contender] of order) {
+      for (const contender of round % 2 === 0 ? one.contenders : one.contenders.toReversed()) {
         const { values, generator } = await measureUnderOneLeader(stage, one, contender, round === 0);
-        rounds[i]?.push(values);
-        generators[i] = generator;
+        const key = keyOf(one, contender);
+        measured.set(key, { rounds: [...(measured.get(key)?.rounds ?? []), values], generator });
         stage.say(`  ${one.name}, ${labelOf(contender.system)}, ${contender.operation}: ${describe(values)}`);
       }
     }
-    const references = referencesOf(one, rounds);
-    const found = one.contenders.map(({ system, operation, operationsPerRequest = 1 }, i): Row => {
-      const own = rounds[i] ?? [];
-      // A batch has many times as many operations in flight as its reference, so a ratio would mislead.
-      const comparable = operationsPerRequest === 1 ? references : [];
-      const ratio = ratiosOf(own, comparable, one.inFlight === 1 ? 'p50Ms' : 'operationsPerSecond');
-      return {
-        case: one.name,
-        system: labelOf(system),
-        operation,
-        values: { ...mediansOf(own), ...ratio, generator: generators[i] ?? '' },
-        rounds: own,
-      };
-    });
-    rows.push(...found);
   }
-  return rows;
+}
+
+function listRows(one: Case, measured: Measurements): Row[] {
+  const found = one.contenders.map((contender) => measured.get(keyOf(one, contender)) ?? { rounds: [], generator: '' });
+  const references = referencesOf(
+    one,
+    found.map(({ rounds }) => rounds),
+  );
+  return one.contenders.map(({ system, operation, operationsPerRequest = 1 }, i): Row => {
+    const { rounds = [], generator = '' } = found[i] ?? {};
+    // A batch has many times as many operations in flight as its reference, so a ratio would mislead.
+    const comparable = operationsPerRequest === 1 ? references : [];
+    const ratio = ratiosOf(rounds, comparable, one.inFlight === 1 ? 'p50Ms' : 'operationsPerSecond');
+    const values = { ...mediansOf(rounds), ...ratio, generator };
+    return { case: one.name, system: labelOf(system), operation, values, rounds };
+  });
 }
 
 function referencesOf({ contenders, reference }: Case, rounds: readonly (readonly Round[])[]): Reference[] {
@@ -188,28 +212,14 @@ async function measureUnderOneLeader(
       if ('error' in measured) throw measured.error;
       return measured.found;
     }
-    lastCounts.delete(system);
     stage.say(`  ${one.name}, ${operation}: there was an election; once more`);
   }
-}
-
-interface Counts {
-  readonly handled: Handled;
-  readonly revision: number;
-}
-
-const lastCounts = new WeakMap<System, Counts>();
-
-async function readCounts(system: System): Promise<Counts> {
-  const counts = { handled: await system.handled(), revision: await system.revision() };
-  lastCounts.set(system, counts);
-  return counts;
 }
 
 /** One run with one system: the others are stopped meanwhile. */
 async function measure(
   stage: Stage,
-  { inFlight, via, firstWarmUpMs, causesSnapshots }: Case,
+  { inFlight, via, firstWarmUpMs }: Case,
   contender: Contender,
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
@@ -219,28 +229,30 @@ async function measure(
   const { warmUpMs, durationMs } = stage.settings;
   const load = (forMs: number) =>
     stage.load({ targets, request, inFlight, durationMs: forMs, numbers: contender.numbers() });
-  const beginsAtOnce = causesSnapshots && system.name === 'manifest' && !isFirst;
-  const before = (beginsAtOnce && lastCounts.get(system)) || (await readCounts(system));
+  const handledBefore = await system.handled();
+  const revisionBefore = await system.revision();
   const compiling = isFirst ? await load(firstWarmUpMs ?? usualFirstWarmUpMs[system.name]) : null;
-  const warmedUp = beginsAtOnce ? null : await load(warmUpMs);
+  const warmedUp = await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());
   const result = await load(durationMs);
   const cpu = cpuSecondsOf(system.pids()) - cpuBefore;
   const slack = cutOffRuns * inFlight + (compiling ? inFlight : 0);
-  const requests = (compiling?.operations ?? 0) + (warmedUp?.operations ?? 0) + result.operations;
-  const { handled, revision } = await readCounts(system);
+  const requests = (compiling?.operations ?? 0) + warmedUp.operations + result.operations;
   if (request.kind === 'rest' || request.call === 'unary') {
+    const handled = await system.handled();
     expectBetween(
       `requests that ${system.name} answered`,
-      handled.ok - before.handled.ok,
+      handled.ok - handledBefore.ok,
       request.kind === 'grpc' && request.lease === 'new' ? 2 * requests : requests,
       slack + ownRequests,
     );
-    expectBetween(`requests that ${system.name} failed`, handled.failed - before.handled.failed, 0, slack);
+    expectBetween(`requests that ${system.name} failed`, handled.failed - handledBefore.failed, 0, slack);
   }
-  if (contender.growsRevision)
-    expectBetween(`revisions of ${system.name}`, revision - before.revision, requests, slack);
+  if (contender.growsRevision) {
+    const grown = (await system.revision()) - revisionBefore;
+    expectBetween(`revisions of ${system.name}`, grown, requests, slack);
+  }
   await contender.check?.(startedAt, result.operations * operationsPerRequest);
   return { values: roundOf(result, cpu, operationsPerRequest), generator: result.generator };
 }

@@ -34,7 +34,8 @@ export async function startFleets(
     if (system && instances > 0) await seed(stage, system, instances);
     if (system) systems.push(system);
   };
-  for (const variant of program === undefined ? variants : [...variants, { ...variants[0], program }]) {
+  const ofPrevious = program === undefined ? [] : [{ ...variants[0], program }];
+  for (const variant of stage.startsPreviousFirst ? [...ofPrevious, ...variants] : [...variants, ...ofPrevious]) {
     await add(manifests, await stage.startManifest({ env: longLeases, ...variant }));
   }
   for (const variant of ofEtcd) await add(etcds, await stage.startEtcd(variant));

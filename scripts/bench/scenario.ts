@@ -15,6 +15,8 @@ export interface Scenario {
 /** What a scenario works with. All that it starts is ended after it, whatever happens. */
 export interface Stage {
   readonly settings: StageSettings;
+  /** If true, `startFleets` begins with the cluster of `--previous`. */
+  startsPreviousFirst?: boolean;
   /** The directory is on the disk that is measured, and is emptied after the scenario. */
   readonly directory: string;
   /** Aborted when the benchmark is interrupted. */

@@ -1,5 +1,5 @@
 /** The scenarios that keep a number of requests in flight. */
-import { type Case, compare, withFurtherRatios } from '../compare.ts';
+import { type Case, compareInBothOrders, withFurtherRatios } from '../compare.ts';
 import { contendersOf, type Load } from '../contenders.ts';
 import { type Fleets, longLeases, startFleets } from '../fleets.ts';
 import { recordBytes, recordTolerance } from '../records.ts';
@@ -33,7 +33,7 @@ function rates(name: string, title: string, method: string, casesOf: (stage: Sta
     name,
     title,
     async run(stage) {
-      const rows = await compare(stage, await casesOf(stage));
+      const rows = await compareInBothOrders(stage, () => casesOf(stage));
       return { method, columns: withFurtherRatios(rows), rows };
     },
   };
@@ -124,7 +124,7 @@ export const heartbeats = rates(
 export const registrations = rates(
   'registrations',
   'Registrations of new instances',
-  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader. For the warm case, the same members then get ${longWarmUpMs / 1_000} s of the load before the first round, and keep all records. Under full load, Manifest's rounds after the first have no warm-up, so that they include the snapshots that have become due.`,
+  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader. For the warm case, the same members then get ${longWarmUpMs / 1_000} s of the load before the first round, and keep all records.`,
   async (stage) => {
     const contenders = await beside(
       stage,
@@ -136,13 +136,13 @@ export const registrations = rates(
       ],
     );
     const withLeases = contenders.filter(({ operation }) => operation !== put.operation);
-    const fullLoad = { inFlight, via: 'all', causesSnapshots: true } as const;
     return [
-      { ...fullLoad, name: `${inFlight} in flight`, contenders },
+      { name: `${inFlight} in flight`, inFlight, via: 'all', contenders },
       ...further<Case>(stage, { name: 'one at a time', inFlight: 1, via: 'leader', contenders }),
       ...further<Case>(stage, {
-        ...fullLoad,
         name: 'warm',
+        inFlight,
+        via: 'all',
         contenders: withLeases,
         firstWarmUpMs: longWarmUpMs,
       }),
