@@ -21,7 +21,7 @@ export interface Capacity {
   readonly broken: readonly Place[];
   /** The places that served until their hosts rebooted without them, and that still have time to return. */
   readonly forgotten: readonly Place[];
-  readonly usual: Readonly<Pick<UsualNumber, 'least' | 'most'>>;
+  readonly usual: Readonly<Pick<UsualNumber, 'least' | 'most' | 'peak'>>;
   /** How many of the failed, broken and forgotten places an additional instance may have replaced. */
   readonly replaced: number;
   /** The places that failed while they served, and after whose failure no place was added. No scale-out excuses them. */
@@ -58,7 +58,7 @@ export class CapacityMeter {
       serving.length,
       used.filter((place) => !isKnown(truth, place, absences) || changing.includes(place)).length,
     );
-    const { least, most } = this.#usual;
+    const { least, most, peak } = this.#usual;
     const isFull = serving.length >= most && changing.every((place) => !used.includes(place));
     this.#writtenOff = out.filter((place) => isFull || this.#writtenOff.includes(place));
     const missed = (place: Place) => !this.#writtenOff.includes(place);
@@ -79,7 +79,7 @@ export class CapacityMeter {
         this.#hasFailed(place) &&
         this.#newPodsAfter([place], used) === 0,
     );
-    const usual = { least, most };
+    const usual = { least, most, peak };
     return { places, serving, changing, out, failed, broken, forgotten, usual, replaced, unreplaced, isWhole };
   }
 
