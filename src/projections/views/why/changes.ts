@@ -68,7 +68,10 @@ function describeStart({ registration: { version } }: Instance, hasOtherVersion:
 function describeChange(event: RegistryEvent, replaced: Instance, removal?: RegistryEvent): Description | undefined {
   const { instance } = event;
   if (isRemoval(event)) return describeRemoval(event);
-  if (bootedHostsOf(event).length > 0) return describeBoot(instance, replaced);
+  // The node has its own row for a boot, so an instance that returns with another version shows that instead.
+  const isRelease = instance.registration.version !== replaced.registration.version;
+  if (bootedHostsOf(event).length > 0 && (!isRelease || isNodeInstance(instance.registration)))
+    return describeBoot(instance, replaced);
   for (const [kind, verb, read] of identities) {
     const [before, after] = [read(replaced), read(instance)];
     if (before !== after) return { kind, before, after, words: `${verb} ${after ?? 'none'}` };
