@@ -45,7 +45,7 @@ export class RecoveryPace {
     return wasPaused;
   }
 
-  /** Like `run`, for a sender that limits its requests itself. */
+  /** Works like `run`, for a sender that limits its requests itself. */
   async runNow<T>(signal: AbortSignal, send: () => Promise<T>): Promise<T> {
     if (this.pauseMs > 0) throw new NoMemberError('The agent waits, because no member has served its last request.');
     try {

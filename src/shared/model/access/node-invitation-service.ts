@@ -23,7 +23,7 @@ export interface CreatedNodeInvitation extends NodeInvitationRecord {
 /** The parameters `secrets` are the fingerprints of the member's current cluster secrets. */
 export interface NodeInvitationService {
   create(offer: NodeOffer, validMs: number, actor: string): Promise<NodeInvitationRecord>;
-  /** Also finds an invitation that has ended. */
+  /** Finds an invitation, even if it has ended. */
   find(id: string): Promise<StoredNodeInvitation | undefined>;
   /** Returns the invitations that can still be used, the oldest first. */
   list(secrets: readonly string[]): Promise<readonly NodeInvitationRecord[]>;

@@ -237,6 +237,13 @@ test('a release that was rolled back is no fact beside a failure of the earlier 
   expect((await whyOf(world, 'tax')).summary).not.toContain('2.0.0');
 });
 
+test('rare failures before an outage of calls do not move its beginning', async () => {
+  const rare = { failure: '500', calls: 20, failures: 2 } as const;
+  world.call({ shop: { 'pay-1': rare, 'pay-2': rare } }, 4);
+  const began = world.call(payFails, 6);
+  expect((await whyOf(world, 'pay')).began_at).toBe(began);
+});
+
 test('the problem of a service that is up comes before its verdict', async () => {
   world.call(payFails);
   const { statements = [], summary } = await whyOf(world, 'shop');
