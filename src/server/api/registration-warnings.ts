@@ -79,8 +79,9 @@ function minimumWarnings(metadata: Metadata): RegistrationWarning[] {
 }
 
 function callPolicyWarnings(metadata: Readonly<Record<string, unknown>>): RegistrationWarning[] {
-  return callPolicyKeys.flatMap((key) => {
-    const message = Object.hasOwn(metadata, key) ? callPolicyProblem(metadata, key) : null;
+  const given = callPolicyKeys.filter((key) => Object.hasOwn(metadata, key));
+  return given.flatMap((key) => {
+    const message = callPolicyProblem(metadata, key);
     return message === null ? [] : [{ field: `metadata.${key}`, message }];
   });
 }

@@ -17,15 +17,17 @@ export function environmentOfTag(tag: string): Environment | undefined {
 
 /** Returns a warning for each misleading tag of one instance. */
 export function tagProblems({ environment, tags = [] }: Tagged): string[] {
-  return tags.flatMap((tag) => {
-    const named = environmentOfTag(tag);
-    if (named === undefined || named === environment) return [];
-    if (environment === undefined)
-      return `The tag "${tag}" sets no environment, so callers in every environment can reach the instance. Set its environment to ${named}, or rename the tag.`;
-    // A lookup of a further environment, or by a label such as `staging`, never finds a second environment.
-    if (isFurther(environment) || isFurther(named) || namesEnvironment(tag)) return [];
-    return `The tag "${tag}" is also a name of the environment ${named}, so a lookup by that tag in DNS, xDS or Consul's API can find instances there too. Rename the tag, or add the label ${environment} to the lookup.`;
-  });
+  return tags.map((tag) => problemOfTag(tag, environment)).filter((problem) => problem !== undefined);
+}
+
+function problemOfTag(tag: string, environment: Environment | undefined): string | undefined {
+  const named = environmentOfTag(tag);
+  if (named === undefined || named === environment) return undefined;
+  if (environment === undefined)
+    return `The tag "${tag}" sets no environment, so callers in every environment can reach the instance. Set its environment to ${named}, or rename the tag.`;
+  // A lookup of a further environment, or by a label such as `staging`, never finds a second environment.
+  if (isFurther(environment) || isFurther(named) || namesEnvironment(tag)) return undefined;
+  return `The tag "${tag}" is also a name of the environment ${named}, so a lookup by that tag in DNS, xDS or Consul's API can find instances there too. Rename the tag, or add the label ${environment} to the lookup.`;
 }
 
 /**

@@ -17,7 +17,7 @@ export const standardEnvironments = [
   'production',
 ] as const satisfies readonly StandardEnvironment[];
 
-const shortNames: Readonly<Record<StandardEnvironment, string>> = {
+export const shortNames: Readonly<Record<StandardEnvironment, string>> = {
   development: 'dev',
   staging: 'stage',
   production: 'prod',

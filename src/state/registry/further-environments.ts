@@ -11,25 +11,27 @@ import { ownerOf } from '../../shared/replicated/owners.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 
-/** Without the capability `furtherEnvironments`, no instance has a further environment, so nothing is refused. */
-export function refusalOfEnvironment(command: RegisterCommand, catalog: ReadonlyCatalog): CommandRefusal | null {
-  const details = refusalOfListedId(command, catalog) ?? refusalOfOneMore(command.registration, catalog);
+/**
+ * Without the capability `furtherEnvironments`, no instance has a further environment, so nothing is refused.
+ * @param listed the registration that has the id now
+ */
+export function refusalOfEnvironment(
+  command: RegisterCommand,
+  listed: Registration | undefined,
+  catalog: ReadonlyCatalog,
+): CommandRefusal | null {
+  const details = (listed && refusalOfListedId(command, listed)) ?? refusalOfOneMore(command.registration, catalog);
   return details && { type: 'refused', code: 'environment_refused', details };
 }
 
 function refusalOfListedId(
   { registration, updatesRevision }: RegisterCommand,
-  catalog: ReadonlyCatalog,
+  listed: Registration,
 ): EnvironmentRefusal | null {
-  const { name, id, metadata } = registration;
-  const header = catalog.headerOf(name, id)?.registration;
-  const refusal =
-    header &&
-    refusalOfMove(registration, header.metadata.environment, metadata.environment, updatesRevision !== undefined);
-  if (!refusal) return null;
+  const [from, to] = [listed.metadata.environment, registration.metadata.environment];
+  const refusal = refusalOfMove(registration, from, to, updatesRevision !== undefined);
   // A host agent reports a change of its own instance that has already happened, so a refusal would keep a wrong record.
-  const listed = catalog.registrationOf(name, id);
-  return listed && ownerOf(listed) !== 'client' && ownerOf(registration) !== 'client' ? null : refusal;
+  return refusal && (ownerOf(listed) === 'client' || ownerOf(registration) === 'client') ? refusal : null;
 }
 
 /** Refuses the first instance in a further environment if its service has reached the limit. */

@@ -115,7 +115,7 @@ export class LocalInstances {
     const earlier = displacesPreview(before?.registration.metadata.environment, metadata.environment)
       ? undefined
       : before;
-    const refusal = this.#findRefusal(command, before, earlier);
+    const refusal = this.#findRefusal(command, holder, before, earlier);
     if (refusal) return refusal;
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
@@ -125,12 +125,18 @@ export class LocalInstances {
     return this.#beginLease(command, before, earlier);
   }
 
-  /** The parameters are those of `#beginLease`. */
-  #findRefusal(command: RegisterCommand, before?: Instance, earlier?: Instance): CommandResult | null {
+  /** @param holder the instance that has the id, even if it yields; the other parameters are those of `#beginLease` */
+  #findRefusal(
+    command: RegisterCommand,
+    holder?: Instance,
+    before?: Instance,
+    earlier?: Instance,
+  ): CommandResult | null {
     const { registration, validateDependencies, leaseId } = command;
     if (earlier && leaseId !== undefined && leaseId < earlier.leaseId) return leaseMismatch(earlier);
     const refusal =
-      (before ? null : this.#refusalOfUnlistedId(command)) ?? refusalOfEnvironment(command, this.#catalog);
+      (before ? null : this.#refusalOfUnlistedId(command)) ??
+      refusalOfEnvironment(command, holder?.registration, this.#catalog);
     return refusal ?? (validateDependencies ? this.#refuseMissingDependencies(registration) : null);
   }
 
@@ -180,7 +186,8 @@ export class LocalInstances {
   #refusalOfUnlistedId({ registration, within }: RegisterCommand): CommandRefusal | null {
     const details = refusalOfReservedId(registration, this.#host, this.#tombstones);
     if (details) return { type: 'refused', code: 'environment_refused', details };
-    return this.#hasRemainsOfPreview(registration) ? null : this.drains.refusalOf(registration, within);
+    const refusal = this.drains.refusalOf(registration, within);
+    return refusal && this.#hasRemainsOfPreview(registration) ? null : refusal;
   }
 
   /** Whether a preview has left a drain or a weight under the id, which this registration discards. */

@@ -169,6 +169,7 @@ export class Tombstones {
   }
 
   find(name: string, id: string): Tombstone | undefined {
+    if (this.#tombstones.bytes === 0 && this.#drained.bytes === 0) return undefined;
     const key = keyOf(name, id);
     return this.#tombstones.get(key) ?? this.#drained.get(key);
   }

@@ -124,6 +124,10 @@ export class ListedService implements Peers {
     return this.#minimums > 0;
   }
 
+  hasTag(tag: string): boolean {
+    return this.#tags.countOf(tag) > 0;
+  }
+
   /** Returns the spellings of the instances in no particular order, or `undefined` if all have the same one. */
   clashingSpellings(): readonly string[] | undefined {
     if (this.size < 2 || !canHaveSpellings(this.name)) return undefined;
