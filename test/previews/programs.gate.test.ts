@@ -282,31 +282,27 @@ test("the manual's token for the base's lock takes that lock, and changes no ins
   await expect(client.deregister({ name: 'of-base', id: 'a' })).rejects.toMatchObject({ code: 'forbidden' });
 });
 
-test("get and wait in a preview find what the preview's client finds", async () => {
+test('get and wait in a preview find its instances, and all that they find without the variable', async () => {
   const places = {
     'job-own': [undefined, 'production', 'staging', preview],
     'job-only': [preview],
-    'job-base': [undefined, 'production', 'staging'],
-    'job-shared': [undefined, 'production'],
+    'job-base': ['production', 'staging'],
     'job-other': ['production', 'pr-13-on-staging'],
   };
-  const { client } = programIn(preview);
   for (const [name, environments] of Object.entries(places)) {
     for (const environment of environments)
       await apis.registry.register(body(name, environment ?? 'none', { environment }));
-    const reached = (await client.getInstances(name)).map(({ id }) => `${name}/${id}\n`);
-    expect(await commandIn(preview, 'get', name, '-o', 'name'), name).toMatchObject({
-      code: reached[0] ? 0 : 3,
-      out: reached.join(''),
-    });
-    expect((await commandIn(preview, 'wait', name, '--timeout', reached[0] ? '20s' : '1ms')).code, name).toBe(
-      reached[0] ? 0 : 6,
-    );
+    const found = environments.filter((each) => each !== 'pr-13-on-staging').map((each) => `${name}/${each ?? 'none'}`);
+    const { out } = await commandIn(preview, 'get', name, '-o', 'name');
+    expect(out.trim().split('\n').sort()).toEqual(found.sort());
+    const { code, err } = await commandIn(preview, 'wait', name, '--count', String(found.length), '--timeout', '20s');
+    expect([code, err.includes('do not call')], name).toEqual([0, name === 'job-other']);
   }
   const getIn = async (variable: string, ...words: string[]) =>
     (await commandIn(variable, 'get', 'job-own', ...words, '-o', 'name')).out;
   expect(await getIn(preview, '--environment', 'production')).toBe('job-own/production\n');
   expect(await getIn(preview, 'staging')).toBe('job-own/staging\n');
   expect((await getIn('staging')).trim().split('\n')).toHaveLength(3);
-  expect((await commandIn(preview, 'wait', 'job-other', '--environment', 'production')).code).toBe(0);
+  const named = await commandIn(preview, 'wait', 'job-other', '--environment', 'production');
+  expect([named.code, named.err.includes('warning')]).toEqual([0, false]);
 });

@@ -8,6 +8,7 @@ import {
   looksLikePreview,
   parseEnvironment,
 } from '../../shared/replicated/environment-names.ts';
+import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { Environment, Metadata } from '../../shared/replicated/records.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
@@ -15,6 +16,14 @@ import { usageError } from '../terminal/exit-codes.ts';
 export function previewOfCommand(): Environment | undefined {
   const environment = parseEnvironment(process.env.MANIFEST_ENVIRONMENT);
   return isPreview(environment) ? environment : undefined;
+}
+
+/**
+ * Returns the further environments that `get` and `wait` include. Unless their flags name an environment, they include the
+ * preview of the command, because `register` and `apply` put their instances there. They still find all other instances.
+ */
+export function includedEnvironmentOf({ environment, include_environment }: InstanceFilter): string | undefined {
+  return include_environment ?? (environment === undefined ? previewOfCommand() : undefined);
 }
 
 /**

@@ -20,7 +20,7 @@ export interface Lookup {
 
 /** Returns the instances of one service, healthy ones first. */
 export async function instancesOf(
-  calls: Pick<RegistryCalls, 'getInstances'>,
+  calls: RegistryCalls,
   name: string,
   { filter, environment, options }: Lookup,
 ): Promise<readonly InstanceRecord[]> {

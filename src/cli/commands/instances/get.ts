@@ -1,5 +1,4 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
-import { instancesOf } from '../../../client/discovery/lookups.ts';
 import { whereOf } from '../../../client/discovery/own-environment.ts';
 import { nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
 import { allEnvironments, isFurther, withLongNames } from '../../../shared/replicated/environment-names.ts';
@@ -8,7 +7,7 @@ import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';
-import { previewOfCommand } from '../../options/ignored-environment.ts';
+import { includedEnvironmentOf } from '../../options/ignored-environment.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -43,19 +42,13 @@ async function get(name: string, id: string | undefined, flags: GetFlags, io: Co
   const client = await clientFor(flags);
   const { leader, environment, datacenter } = withLongNames(flags);
   const filter = { instance_id: id, leader, environment, datacenter };
-  const preview = environment === undefined && id === undefined ? previewOfCommand() : undefined;
-  let copyAge: number | undefined;
-  const getInstances: RegistryCalls['getInstances'] = async (...request) => {
-    const response = await client.calls.getInstances(...request);
-    copyAge ??= response.copy_age;
-    return response;
-  };
-  const records = await instancesOf({ getInstances }, name, { filter, environment: preview, options: undefined });
-  noteCopyAge(io, copyAge);
+  const sent = { ...filter, include_environment: includedEnvironmentOf(filter) };
+  const { value: records, copy_age } = await client.calls.getInstances(name, sent);
+  noteCopyAge(io, copy_age);
   if (records.length === 0) {
     const what =
       id === undefined ? `No instance of the service '${name}'` : `No instance '${id}' of the service '${name}'`;
-    const message = `${what} is ${leader ? 'the leader' : 'registered'}${whereOf(filter, environment ?? preview)}.`;
+    const message = `${what} is ${leader ? 'the leader' : 'registered'}${whereOf(filter, environment)}.`;
     const hint = leader || datacenter !== undefined ? null : await hintElsewhere(client.calls, name, filter);
     if (hint !== null) throw new CommandError(`${message} [service_not_found]`, exitCodes.notFound, hint);
     throw new RegistryError('service_not_found', message);

@@ -1,14 +1,16 @@
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
-import { whereOf } from '../../../client/discovery/own-environment.ts';
-import { ServiceView } from '../../../client/discovery/service-view.ts';
+import { environmentOf } from '../../../client/discovery/own-environment.ts';
+import type { ServiceView } from '../../../client/discovery/service-view.ts';
 import { minResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../shared/model/queries/query-parameters.ts';
+import { reachedAmong } from '../../../shared/model/selector/reach.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { parseDurationMs, parseWholeNumber } from '../../options/flag-values.ts';
-import { previewOfCommand } from '../../options/ignored-environment.ts';
+import { includedEnvironmentOf, previewOfCommand } from '../../options/ignored-environment.ts';
 import { checkReason } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -62,13 +64,12 @@ async function wait(
   const response = AbortSignal.timeout(Math.max(minResponseMs, waitMs));
   const count = parseWholeNumber(flags.count, '--count', 1);
   // An instance in a further environment must not end the wait of a program that cannot reach it.
-  const filter = { ...filterFrom(flags), services: names, include_environment: flags.includeEnvironment };
-  const preview = (filter.environment ?? filter.include_environment) === undefined ? previewOfCommand() : undefined;
+  const given = { ...filterFrom(flags), services: names, include_environment: flags.includeEnvironment };
+  const filter = { ...given, include_environment: includedEnvironmentOf(given) };
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // `keepMs: 0` drops cached instances at once if the registry has lost its data, so that they do not count as up.
-  const options = { keepMs: 0, waitMs };
-  const view = preview ? new ServiceView(client.calls, filter, options, preview) : client.follow(filter, options);
+  const view = client.follow(filter, { keepMs: 0, waitMs });
   const isUp = (name: string) => view.state === 'live' && view.get(name).filter(isTakenAsUp).length >= count;
   const deadline = () => (view.state === 'live' ? ending : response);
   let hasCheckedRegion = false;
@@ -77,13 +78,12 @@ async function wait(
       throwIfRejected(view);
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up${regionsOf(view, name)}\n`);
       missing = names.filter((name) => !isUp(name));
-      if (missing.length === 0) return;
+      if (missing.length === 0) return warnIfUnreached(view, given, io);
       if (view.state === 'live' && !hasCheckedRegion) {
         hasCheckedRegion = true;
         void warnOfUnknownRegion(client.calls, filter, io);
       }
-      if (deadline().aborted)
-        throw await explainTimeout(client.calls, view, missing, { filter, preview, count, timeout });
+      if (deadline().aborted) throw await explainTimeout(client.calls, view, missing, { filter, count, timeout });
     }
   } finally {
     client.close();
@@ -96,6 +96,17 @@ function throwIfRejected(view: ServiceView): void {
   if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
 }
 
+/** In a preview, the instances of other environments also end the wait, although the preview's clients do not call them. */
+function warnIfUnreached(view: ServiceView, given: InstanceFilter, io: CommandIo): void {
+  const preview = previewOfCommand();
+  if (preview === undefined || (given.environment ?? given.include_environment) !== undefined) return;
+  for (const name of given.services ?? []) {
+    if (reachedAmong(view.get(name), preview, environmentOf).some(isTakenAsUp)) continue;
+    const problem = `${name} is up only in environments that the clients in ${preview} do not call`;
+    io.writeError(`warning: ${problem}. To wait for one environment, add --environment.\n`);
+  }
+}
+
 /** An unknown region does not end the wait, because its sync may not have started yet. */
 async function warnOfUnknownRegion(calls: RegistryCalls, filter: InstanceFilter, io: CommandIo): Promise<void> {
   const message = await unknownRegionOf(calls, filter);
@@ -105,7 +116,6 @@ async function warnOfUnknownRegion(calls: RegistryCalls, filter: InstanceFilter,
 /** What the command waits for. */
 interface Goal {
   readonly filter: InstanceFilter;
-  readonly preview: ReturnType<typeof previewOfCommand>;
   readonly count: number;
   readonly timeout: string;
 }
@@ -115,16 +125,16 @@ async function explainTimeout(
   calls: RegistryCalls,
   view: ServiceView,
   missing: readonly string[],
-  { filter, preview, count, timeout }: Goal,
+  { filter, count, timeout }: Goal,
 ): Promise<CommandError> {
   const unknownRegion = view.state === 'live' ? await unknownRegionOf(calls, filter) : null;
   if (unknownRegion) {
     const summary = `not up after ${timeout}: ${missing.join(', ')}`;
     return new CommandError(`${summary}\n  ${printable(unknownRegion)}`, exitCodes.timedOut);
   }
-  const unmet = { ...filter, services: missing, ...(preview && { include_environment: preview }) };
+  const unmet = { ...filter, services: missing };
   const excluded = view.state === 'live' ? await exclusionsOf(calls, unmet) : null;
-  return timedOut(`${printable(whereOf(filter, preview))} after ${timeout}`, missing, count, view, excluded);
+  return timedOut(`${printable(regionsPhraseOf(filter))} after ${timeout}`, missing, count, view, excluded);
 }
 
 /** Names the regions in which a service is up, with a space before them. It is empty if a local instance is up. */
@@ -141,7 +151,7 @@ function regionsOf(view: ServiceView, name: string): string {
 /** After a timeout, the error names at most this many instances of each service that are not up. */
 const maxNamed = 3;
 
-/** @param whereAndWhen the preview, the region and the timeout with a space before them, such as ` in the region us after 60s` */
+/** @param whereAndWhen the region and the timeout with a space before them, such as ` in the region us after 60s` */
 function timedOut(
   whereAndWhen: string,
   missing: readonly string[],
