@@ -37,7 +37,7 @@ export async function readReports(fleet: Fleet): Promise<Record<string, unknown>
     history: history.recent,
     nowMs: position.wallMs,
   };
-  const { previews: _previews, ...graph } = inOneGo(makingGraph(records, position, new GraphMaker())).value;
+  const graph = inOneGo(makingGraph(records, position, new GraphMaker())).value;
   // The other fields of the overview count the whole registry.
   const { problems, service_notes, vanished_services, minimum_notes, drained_instances, silences, instances_lost } =
     inOneGo(makingOverview(catalog, position, history.recent, records)).value;
@@ -52,7 +52,7 @@ export async function readReports(fleet: Fleet): Promise<Record<string, unknown>
       instances_lost,
     },
     metrics: inOneGo(findingServiceStates(records)).services.toSorted((a, b) => a.service.localeCompare(b.service)),
-    graph,
+    graph: graphIn(graph, undefined),
   };
   for (const environment of otherEnvironments) {
     reports[`graph of ${environment}`] = graphIn(graph, environment);

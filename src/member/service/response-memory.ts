@@ -21,9 +21,10 @@ const bytesPerDependency = 256;
 const bytesPerProblem = 512;
 const bytesPerDetailedProblem = 4_096;
 
-export function memoryOfGraph({ services, edges, previews = [] }: DependencyGraph): number {
+export function memoryOfGraph({ services, edges, previews = [], outside_previews = [] }: DependencyGraph): number {
   let entries = services.length + edges.length;
-  for (const preview of previews) for (const { dependencies } of preview.services) entries += 1 + dependencies.length;
+  for (const nodes of [outside_previews, ...previews.map((preview) => preview.services)])
+    for (const { dependencies } of nodes) entries += 1 + dependencies.length;
   return bytesPerDependency * entries;
 }
 

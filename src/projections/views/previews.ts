@@ -3,7 +3,13 @@
 import { append } from '../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { phrase, typed } from '../../shared/base/text/phrases.ts';
-import { type MissingService, maxMissing, type Preview, type ServiceNode } from '../../shared/model/dependencies.ts';
+import {
+  type DependencyGraph,
+  type MissingService,
+  maxMissing,
+  type Preview,
+  type ServiceNode,
+} from '../../shared/model/dependencies.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
 import { type Verdict, verdictIn } from '../../shared/model/verdict.ts';
 import { baseOf, isPreview } from '../../shared/replicated/environment-names.ts';
@@ -19,13 +25,15 @@ import { counted } from './why/sentences.ts';
 /** The overview warns when a service runs in this many further environments. */
 const crowdedEnvironments = 0.8 * maxFurtherEnvironments;
 
-/** Returns the previews that have an instance, sorted by name. */
-export function* listingPreviews(records: Records): Sliced<Preview[]> {
+/** Returns the graph's fields on the previews that have an instance. */
+export function* listingPreviews(records: Records): Sliced<Pick<DependencyGraph, 'previews' | 'outside_previews'>> {
   const { catalog } = records;
   const verdicts = new Verdicts(records);
   const nodes = new Map<Environment, ServiceNode[]>();
   const oldestMs = new Map<Environment, number>();
+  const outside: ServiceNode[] = [];
   for (const service of servicesWithPreviews(catalog)) {
+    if (beyondPreviews(service)) outside.push(service.nodeOutsidePreviews());
     const verdict = yield* verdicts.judging(service.name);
     for (const { registration, registeredAtMs } of service.headers()) {
       if (slice.isOver()) yield;
@@ -41,7 +49,7 @@ export function* listingPreviews(records: Records): Sliced<Preview[]> {
   const previews: Preview[] = [];
   const budget = { left: maxMissing };
   for (const environment of [...nodes.keys()].sort()) {
-    const services = (nodes.get(environment) ?? []).sort((one, other) => (one.name < other.name ? -1 : 1));
+    const services = (nodes.get(environment) ?? []).sort(byName);
     previews.push({
       environment,
       base: baseOf(environment) ?? environment,
@@ -50,8 +58,11 @@ export function* listingPreviews(records: Records): Sliced<Preview[]> {
       missing: yield* findingMissing(catalog, verdicts, { environment, services }, budget),
     });
   }
-  return previews;
+  if (previews.length === 0) return {};
+  return { previews, ...(outside.length > 0 && { outside_previews: outside.sort(byName) }) };
 }
+
+const byName = (one: ServiceNode, other: ServiceNode): number => (one.name < other.name ? -1 : 1);
 
 /** Finds the dependencies that run neither in the preview nor outside the previews. */
 function* findingMissing(

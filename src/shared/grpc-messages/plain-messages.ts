@@ -132,6 +132,7 @@ const optionalLists = [
   'cause_path',
   'steady',
   'previews',
+  'outside_previews',
 ];
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */

@@ -157,12 +157,13 @@ export function fromGetCatalogResponse(response: GetCatalogResponse): ReadRespon
 }
 
 export function fromGetDependenciesResponse(response: GetDependenciesResponse): ReadResponse<DependencyGraph> {
-  const { services, edges, missing, cycles, startup_order, previews } = response;
+  const { services, edges, missing, cycles, startup_order, previews, outside_previews } = response;
   return fromQueryResponse(response, {
     services,
     edges: edges.map(({ source: from, target: to }) => ({ from, to })),
     missing,
     ...(previews && { previews }),
+    ...(outside_previews && { outside_previews }),
     cycles: cycles.map(({ names }) => names),
     startup_order: startup_order.map(({ names }) => names),
   });

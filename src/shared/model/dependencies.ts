@@ -35,7 +35,7 @@ export interface Preview {
 
 /**
  * The graph shows which service depends on which. All lists are sorted by name, so all members return the same graph.
- * The instances of previews count only in the field `previews`.
+ * It covers all environments, and `preview-graph.ts` takes the previews apart.
  */
 export interface DependencyGraph {
   readonly services: readonly ServiceNode[];
@@ -53,12 +53,16 @@ export interface DependencyGraph {
   readonly startup_order: readonly (readonly string[])[];
   /** The field is absent without previews, and members of earlier releases omit it. */
   readonly previews?: readonly Preview[] | undefined;
+  /** The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews. */
+  readonly outside_previews?: readonly ServiceNode[] | undefined;
 }
 
 /** A direct or indirect dependency or dependent of the service that a query asks about. */
 export interface RelatedService extends Omit<ServiceNode, 'dependencies'> {
   /** This is false if the two services are related only through other services. */
   readonly direct: boolean;
+  /** This marks a dependency that the service does not need outside the previews, and that `ready` ignores. */
+  readonly only_for_previews?: boolean | undefined;
 }
 
 const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;

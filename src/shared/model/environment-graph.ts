@@ -1,19 +1,18 @@
-/**
- * Derives the graph of one environment from the graph of the API. That graph omits the previews, and lists their own
- * services apart, so that no pull request changes the graph of the other environments.
- */
+/** Derives the graph of one environment from the graph of the API. */
 
 import { inOneGo } from '../base/slices.ts';
 import { isPreview } from '../replicated/environment-names.ts';
 import type { DependencyGraph } from './dependencies.ts';
-import { addingPreview } from './preview-graph.ts';
+import { findPreview, omittingPreviews } from './preview-graph.ts';
 import { type Verdict, verdictIn } from './verdict.ts';
 
-/** Returns the subgraph of the services of one environment and their direct dependencies, with their verdicts there. */
+/**
+ * Returns the subgraph of the services of one environment and their direct dependencies, with their verdicts there.
+ * Without an environment, it returns the graph of all environments outside the previews.
+ */
 export function graphIn(whole: DependencyGraph, environment: string | undefined): DependencyGraph {
-  if (environment === undefined) return whole;
-  const preview = whole.previews?.find((each) => each.environment === environment);
-  const graph = preview ? inOneGo(addingPreview(whole, preview)) : whole;
+  const graph = inOneGo(omittingPreviews(whole, findPreview(whole, environment)));
+  if (environment === undefined) return graph;
   const narrowed = <T extends { readonly verdict?: Verdict | undefined }>(node: T): T =>
     node.verdict ? { ...node, verdict: verdictIn(node.verdict, environment) } : node;
   const services = graph.services.map(narrowed);

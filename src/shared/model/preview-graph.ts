@@ -1,25 +1,45 @@
-/** Adds a preview to the graph of the API, which lists the own services of each preview apart. */
+/**
+ * The graph of the API covers all environments. The reports use these functions to take the previews apart, so that no
+ * pull request changes the graph of the other environments.
+ */
 
 import type { Sliced } from '../base/slices.ts';
-import type { DependencyGraph, Preview } from './dependencies.ts';
+import type { DependencyGraph, MissingService, Preview, ServiceNode } from './dependencies.ts';
 import { GraphMaker } from './dependency-graph.ts';
 
-/** Returns a graph that has the service. If the service runs only in previews, the graph includes the first of them. */
-export function* findingGraphWith(graph: DependencyGraph, service: string): Sliced<DependencyGraph> {
-  const preview = findOnlyPreview(graph, service);
-  return preview ? yield* addingPreview(graph, preview) : graph;
+/** Returns the services that run outside the previews, with their counts and dependencies there. */
+export function servicesOutsidePreviews(whole: DependencyGraph): readonly ServiceNode[] {
+  const inPreviews = new Set(whole.previews?.flatMap(({ services }) => services.map(({ name }) => name)));
+  const outside = new Map(whole.outside_previews?.map((node) => [node.name, node]));
+  return whole.services.flatMap((node) => {
+    const part = outside.get(node.name);
+    if (part) return { ...node, ...part };
+    return inPreviews.has(node.name) ? [] : node;
+  });
 }
 
 /** Returns the first preview that runs a service, unless the service also runs outside the previews. */
-export function findOnlyPreview({ services, previews }: DependencyGraph, service: string): Preview | undefined {
-  const isService = ({ name }: { readonly name: string }): boolean => name === service;
-  return previews && !services.some(isService) ? previews.find((each) => each.services.some(isService)) : undefined;
+export function findOnlyPreview({ previews, outside_previews }: DependencyGraph, service: string): Preview | undefined {
+  const isService = ({ name }: ServiceNode): boolean => name === service;
+  return outside_previews?.some(isService) ? undefined : previews?.find((each) => each.services.some(isService));
 }
 
-/** Puts the own services of a preview in the place of those with the same names. */
-export function* addingPreview(graph: DependencyGraph, preview: Preview): Sliced<DependencyGraph> {
-  const nodes = new Map([...graph.services, ...preview.services].map((node) => [node.name, node]));
-  const verdicts = new Map([...graph.missing, ...preview.missing].map(({ name, verdict }) => [name, verdict]));
-  const merged = yield* new GraphMaker().making([...nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
-  return { ...merged, missing: merged.missing.map((each) => ({ ...each, verdict: verdicts.get(each.name) })) };
+export function findPreview({ previews }: DependencyGraph, environment: string | undefined): Preview | undefined {
+  return previews?.find((each) => each.environment === environment);
+}
+
+/** Removes the previews from the graph, except for `kept`, whose own services replace those with the same names. */
+export function* omittingPreviews(whole: DependencyGraph, kept?: Preview): Sliced<DependencyGraph> {
+  if (!whole.previews) return whole;
+  const nodes = new Map(
+    [...servicesOutsidePreviews(whole), ...(kept?.services ?? [])].map((node) => [node.name, node]),
+  );
+  const judged: readonly (ServiceNode | MissingService)[] = [
+    ...whole.services,
+    ...whole.missing,
+    ...(kept?.missing ?? []),
+  ];
+  const verdicts = new Map(judged.map(({ name, verdict }) => [name, verdict]));
+  const graph = yield* new GraphMaker().making([...nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  return { ...graph, missing: graph.missing.map((each) => ({ ...each, verdict: verdicts.get(each.name) })) };
 }

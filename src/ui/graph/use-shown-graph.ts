@@ -2,7 +2,7 @@ import { useMemo } from 'preact/hooks';
 import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
-import { findingGraphWith } from '../../shared/model/preview-graph.ts';
+import { findOnlyPreview, omittingPreviews } from '../../shared/model/preview-graph.ts';
 import type { WatchedRecord } from '../../shared/model/results.ts';
 import { useView } from '../live/use-view.ts';
 import { type Broken, neededBy, withMissing } from './missing-services.ts';
@@ -29,6 +29,12 @@ export function missingOf({ services }: Pick<DependencyGraph, 'services'>): read
   return services.filter(({ status }) => status === 'missing').map(({ name }) => name);
 }
 
+/** Returns the graph of the API without the previews. @param service is included even if it runs only in previews */
+export function useRegisteredGraph(service = ''): DependencyGraph | null {
+  const { value: whole } = useView('dependencies', []);
+  return useMemo(() => whole && inOneGo(omittingPreviews(whole, findOnlyPreview(whole, service))), [whole, service]);
+}
+
 /**
  * Returns the dependency graph, extended by missing services and the dependencies that they had. All pages use this
  * graph, so that they agree on who needs a service.
@@ -36,8 +42,7 @@ export function missingOf({ services }: Pick<DependencyGraph, 'services'>): read
  * @param service a service that the graph includes even if it runs only in previews
  */
 export function useShownGraph(gone?: WatchedRecord, service = ''): DependencyGraph | null {
-  const { value: whole } = useView('dependencies', []);
-  const registered = useMemo(() => whole && inOneGo(findingGraphWith(whole, service)), [whole, service]);
+  const registered = useRegisteredGraph(service);
   const { value: overview } = useView('overview', []);
   const problems = overview?.problems;
   const broken = useMemo(() => problems && [...problems, ...(gone ? neededBy(gone) : [])], [problems, gone]);

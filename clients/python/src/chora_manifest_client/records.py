@@ -481,8 +481,10 @@ class MissingService(Judged):
 
 
 class _OptionalOfGraph(TypedDict, total=False):
-    #: The previews, which the other fields omit. Each has ``environment``, ``base``, ``since``, ``services`` and ``missing``.
+    #: Each preview by itself, with ``environment``, ``base``, ``since``, ``services`` and ``missing``.
     previews: List[Dict[str, Any]]
+    #: The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews.
+    outside_previews: List[ServiceNode]
 
 
 class DependencyGraph(_OptionalOfGraph):
@@ -499,7 +501,12 @@ class DependencyGraph(_OptionalOfGraph):
     startup_order: List[List[str]]
 
 
-class RelatedService(Judged):
+class _OptionalOfRelated(Judged, total=False):
+    #: Present if only previews need this dependency, so ``ready`` ignores it.
+    only_for_previews: bool
+
+
+class RelatedService(_OptionalOfRelated):
     """A dependency or a dependent. ``status`` may be ``missing``. ``direct`` is false if it is related only through others."""
 
     name: str

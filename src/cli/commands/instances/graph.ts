@@ -49,10 +49,12 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
     io.writeError(
       'warning: the graph shows all environments, because the member or gateway runs an earlier release. Upgrade it to use --environment.\n',
     );
-  const preview = environment === undefined && name !== null ? findOnlyPreview(received, name)?.environment : undefined;
+  // Scripts get all environments, as from the API, while a picture omits the previews.
+  const isWhole = environment === undefined && (flags.output === 'json' || flags.output === 'yaml');
+  const preview = isWhole || environment || name === null ? undefined : findOnlyPreview(received, name)?.environment;
   if (preview) io.writeError(`note: ${name} runs only in previews, so this is the graph of ${printable(preview)}.\n`);
   const shown = environment ?? preview;
-  const whole = graphIn(received, shown);
+  const whole = isWhole ? received : graphIn(received, shown);
   const direction = flags.dependents ? 'dependents' : 'dependencies';
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {

@@ -4,7 +4,7 @@ import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { secondsOf } from '../../../shared/consul/go-duration.ts';
 import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { type DependencyGraph, findingRelated } from '../../../shared/model/dependencies.ts';
-import { findingGraphWith } from '../../../shared/model/preview-graph.ts';
+import { findOnlyPreview, findPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { defaultCapabilityLimit } from '../../../shared/model/queries/queries.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
 import { serves, servingOf, verdictFor, verdictText } from '../../../shared/model/verdict.ts';
@@ -280,7 +280,7 @@ export async function readService(
   // The dependency graph has only the local region, so it says nothing about the dependencies of a copy.
   const hasDependencies = records.some((record) => !record.datacenter && record.metadata.dependencies?.length);
   const dependencies = hasDependencies
-    ? await unlessUnavailable(readDependencies(reader, name).catch(unlessBeyondReadLimit))
+    ? await unlessUnavailable(readDependencies(reader, name, include_environment).catch(unlessBeyondReadLimit))
     : undefined;
   const summaries = records.every((record) => record.datacenter)
     ? undefined
@@ -289,14 +289,16 @@ export async function readService(
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 
-async function readGraphWith(reader: McpReader, name: string): Promise<DependencyGraph> {
+/** Reads the graph without the previews, except for the one that the agent has named, or in which alone the service runs. */
+async function readGraphWith(reader: McpReader, name: string, environment?: string): Promise<DependencyGraph> {
   const { value } = await reader.run(operations.dependencies, undefined);
-  return processScheduler.inSlices(findingGraphWith(value, name), reader);
+  const preview = findPreview(value, environment) ?? findOnlyPreview(value, name);
+  return processScheduler.inSlices(omittingPreviews(value, preview), reader);
 }
 
 /** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
-async function readDependencies(reader: McpReader, name: string): Promise<ToolOutput> {
-  const graph = await readGraphWith(reader, name);
+async function readDependencies(reader: McpReader, name: string, environment?: string): Promise<ToolOutput> {
+  const graph = await readGraphWith(reader, name, environment);
   const related = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
   const own = graph.services.find((each) => each.name === name)?.verdict;
   const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));

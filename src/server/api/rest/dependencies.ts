@@ -1,6 +1,7 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
-import { findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
-import { findingGraphWith } from '../../../shared/model/preview-graph.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { type DependencyGraph, findingRelated, type RelatedService } from '../../../shared/model/dependencies.ts';
+import { findOnlyPreview, servicesOutsidePreviews } from '../../../shared/model/preview-graph.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
 import { parseName } from '../../../shared/model/validation/instance-requests.ts';
 import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
@@ -32,8 +33,11 @@ async function relations(
   refuseOtherParameters(request, getDependencies.query);
   const transitive = single(queryOf(request), 'transitive') ?? false;
   const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
-  const graph = await processScheduler.inSlices(findingGraphWith(result.value, name), request.call);
-  const finding = findingRelated(graph, name, direction, transitive);
+  const graph = result.value;
+  const finding =
+    direction === 'dependencies'
+      ? findingDependencies(graph, name, transitive)
+      : findingRelated(graph, name, direction, transitive);
   const found = await processScheduler.inSlices(finding, request.call);
   const own = graph.services.find((service) => service.name === name);
   if (!own && found.length === 0) throw notRegistered(reply, result, `No instance of service '${name}' is registered.`);
@@ -46,6 +50,20 @@ async function relations(
   });
 }
 
-function isReadyFor(dependent: Verdict | undefined, { status, verdict }: RelatedService): boolean {
+/** Marks the dependencies that only previews need, unless the service itself runs only in previews. */
+function* findingDependencies(
+  graph: DependencyGraph,
+  name: string,
+  transitive: boolean,
+): Sliced<readonly RelatedService[]> {
+  const all = yield* findingRelated(graph, name, 'dependencies', transitive);
+  if (!graph.previews || findOnlyPreview(graph, name)) return all;
+  const outside = { ...graph, services: servicesOutsidePreviews(graph) };
+  const needed = new Set((yield* findingRelated(outside, name, 'dependencies', transitive)).map((each) => each.name));
+  return all.map((each) => (needed.has(each.name) ? each : { ...each, only_for_previews: true }));
+}
+
+function isReadyFor(dependent: Verdict | undefined, { status, verdict, only_for_previews }: RelatedService): boolean {
+  if (only_for_previews) return true;
   return verdict ? serves(verdictFor(dependent, verdict)) : status === 'up';
 }

@@ -3,7 +3,7 @@ import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
 import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
-import { useView } from '../../live/use-view.ts';
+import { useRegisteredGraph } from '../../graph/use-shown-graph.ts';
 import { worstCheck } from '../../parts/checks.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
@@ -22,7 +22,7 @@ interface UnregisteredProps {
 }
 
 export function Unregistered({ name, problem, explanation, history }: UnregisteredProps) {
-  const { value: graph } = useView('dependencies', []);
+  const graph = useRegisteredGraph();
   const missing = graph?.missing.find((service) => service.name === name);
   // Only the explanation has a verdict on a service that has no problem, and that no other service needs.
   const verdict = problem

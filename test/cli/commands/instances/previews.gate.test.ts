@@ -87,6 +87,47 @@ missing: tax, required by billing
     expect(await print(`graph --environment ${preview} -o ${format}`)).toContain('up (borrowed from staging)');
 });
 
+test('the graph of the API and the JSON of the command cover the previews, as they cover all environments', async () => {
+  const { registry, client, start, print } = await startStaging();
+  await start('billing', preview, ['db', 'fraud', 'tax']);
+  await start('fraud', preview, ['db']);
+  const graph = await client.dependencies();
+  expect(graph.services.find(({ name }) => name === 'billing')).toMatchObject({
+    instances: 2,
+    dependencies: ['db', 'fraud', 'tax'],
+  });
+  expect(graph.edges).toContainEqual({ from: 'fraud', to: 'db' });
+  expect(graph.missing).toMatchObject([{ name: 'tax', required_by: ['billing'] }]);
+  expect(graph.startup_order.slice(1)).toEqual([['fraud'], ['billing'], ['web']]);
+  expect(graph.outside_previews).toMatchObject([{ name: 'billing', instances: 1, dependencies: ['db'] }]);
+  expect(JSON.parse(await print('graph --json')).startup_order).toEqual(graph.startup_order);
+  const grpc = new GrpcClient(registry.grpcAddress);
+  onTestFinished(() => grpc.close());
+  expect(await grpc.dependencies()).toEqual(graph);
+});
+
+test('a service lists the dependencies of its previews, and is ready without them', async () => {
+  const { registry, start, stop } = await startStaging();
+  await start('billing', preview, ['db', 'fraud', 'tax']);
+  await start('fraud', preview, ['db']);
+  const read = async (path: string) => (await call(registry.url, 'GET', `/v1/services/${path}`)).body;
+  const ofPreview = [
+    { name: 'fraud', only_for_previews: true },
+    { name: 'tax', only_for_previews: true },
+  ];
+  const db = expect.not.objectContaining({ only_for_previews: true });
+  expect(await read('billing/dependencies')).toMatchObject({ dependencies: [db, ...ofPreview], ready: true });
+  expect(await read('web/dependencies?transitive=true')).toMatchObject({ ready: true });
+  expect(await read('db/dependents')).toMatchObject({ dependents: [{ name: 'billing' }, { name: 'fraud' }] });
+  const { ask } = await connectAgent(`${registry.url}/mcp`);
+  const namedTo = async (query: object) =>
+    Object.keys((await ask('get_service', { service: 'billing', ...query })).dependency_status);
+  expect(await namedTo({})).toEqual(['db']);
+  expect(await namedTo({ include_environment: preview })).toEqual(['db', 'fraud', 'tax']);
+  await stop('db', 'staging', 1);
+  expect(await read('billing/dependencies')).toMatchObject({ ready: false });
+});
+
 test('a service that runs only in a preview keeps its dependencies in every read', async () => {
   const { registry, start, print } = await startStaging();
   await start('fraud', preview, ['db']);

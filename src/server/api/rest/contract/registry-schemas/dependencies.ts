@@ -13,6 +13,10 @@ const related = fieldsOf<RelatedService>()({
   ...counted,
   verdict,
   direct: z.boolean().describe('Whether the dependency is direct.'),
+  only_for_previews: z
+    .boolean()
+    .optional()
+    .describe('Present if only previews need this dependency, so `ready` ignores it.'),
 }).describe('A dependency or dependent.');
 
 const relation = { name, status: health, verdict, transitive: z.boolean() };
@@ -42,10 +46,13 @@ export const dependencySchemas = {
       .describe(
         'Services in levels. Start all services of a level together, after all previous levels. Services in a cycle share a level.',
       ),
-    previews: z
-      .array(preview)
+    previews: z.array(preview).optional().describe('Each preview by itself. Absent if there is none.'),
+    outside_previews: z
+      .array(node)
       .optional()
-      .describe('The previews, which the other fields omit. Absent if there is none.'),
+      .describe(
+        'The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews.',
+      ),
   }),
   Dependencies: z.object({
     ...relation,
