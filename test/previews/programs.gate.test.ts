@@ -237,6 +237,7 @@ test.each([
     await apis.registry.register(body('taken', 'a', { environment: 'production' }));
     const message = await apis.registry.register(body('taken', 'a', { environment })).catch(String);
     expect(message).toContain('another id');
+    expect(String(message).includes(`the preview ${preview}`)).toBe(environment === preview);
     expect(String(message).includes('deregister')).toBe(isGiven);
   },
 );

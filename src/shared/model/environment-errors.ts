@@ -42,7 +42,9 @@ export function environmentRefusalError(refusal: EnvironmentRefusal, wanted: str
     return new RegistryError('validation_error', message, { field: 'id' });
   }
   const place = refusal.listed === null ? 'without an environment' : `in ${refusal.listed}`;
+  // A program can be in a preview without having named it, because of MANIFEST_ENVIRONMENT.
+  const target = isPreview(wanted) ? `the preview ${wanted}` : 'your environment';
   const alternative = isPreview(wanted) ? '' : ', or deregister the listed one first';
-  const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to your environment, because one of the two is a further environment. Give your instance another id${alternative}.`;
+  const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to ${target}, because one of the two is a further environment. Give your instance another id${alternative}.`;
   return new RegistryError('validation_error', message, { field: 'id' });
 }
