@@ -149,6 +149,10 @@ class HttpServer(Wsgiref):
 
     def test_cuts_off_a_feed_with_a_stream_that_is_older_than_the_grace_before_the_grace_ends(self) -> None:
         self.start(grace=8)
+        leaving = self.connect()
+        leaving.request("GET", "/ticker", headers=EVENTS)
+        leaving.getresponse().close()
+        leaving.close()
         ticker = self.call("GET", "/ticker", EVENTS)
         began = time.monotonic()
         while time.monotonic() - began < 8:
@@ -159,6 +163,19 @@ class HttpServer(Wsgiref):
         for response in (ticker, young):
             self.expect_error(response)
         self.assertLess(time.monotonic() - stopped, 8)
+        self.expect_clean_end()
+
+    def test_a_stream_that_is_older_than_the_grace_can_use_the_grace_if_its_route_has_finished_one(self) -> None:
+        self.start(grace=4)
+        self.assertTrue(self.call("GET", "/ticker?once", EVENTS).read().endswith(b"data: done\n\n"))
+        ticker = self.call("GET", "/ticker", EVENTS)
+        began = time.monotonic()
+        while time.monotonic() - began < 4:
+            ticker.readline()
+        stopped = time.monotonic()
+        self.program.send_signal(signal.SIGTERM)
+        self.expect_error(ticker)
+        self.assertGreater(time.monotonic() - stopped, 4)
         self.expect_clean_end()
 
     def test_a_request_that_outlasts_the_grace_ends_the_process(self) -> None:

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { memoize } from '../../shared/base/memoize.ts';
 import { systemFacilities } from '../calls/facilities.ts';
+import { FiniteRoutes } from './finite-routes.ts';
 import { refuse, takeMark } from './refusal.ts';
 import type { NodeServer } from './servers.ts';
 
@@ -26,7 +27,7 @@ interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse | undefined;
   /** The path and the query as they arrived. A router may change those of the request. */
-  readonly url: string | undefined;
+  readonly url: string;
   readonly arrivedMs: number;
   /** When the response to a GET last wrote something, or else when the request arrived. */
   sentMs: number;
@@ -49,6 +50,7 @@ export class Traffic {
   readonly #sessions = new Set<Http2Session>();
   /** The key is the connection, or the stream in HTTP/2. */
   readonly #exchanges = new Map<Duplex, Exchange>();
+  readonly #finiteRoutes = new FiniteRoutes();
 
   constructor(server: Server) {
     this.#server = server;
@@ -109,11 +111,12 @@ export class Traffic {
     if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
     const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
     const arrivedMs = this.lastArrivalMs;
-    const exchange: Exchange = { request, response, url: request.url, arrivedMs, sentMs: arrivedMs };
+    const exchange: Exchange = { request, response, url: request.url ?? '', arrivedMs, sentMs: arrivedMs };
     if (response && request.method === 'GET') noteWrites(response, exchange);
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
       if (this.#exchanges.get(channel) === exchange) this.#exchanges.delete(channel);
+      if (isFinishedStream(exchange)) this.#finiteRoutes.add(exchange.url);
     });
     return true;
   }
@@ -123,16 +126,16 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  /** @param oldestMs a stream that began before this time shows that its URL is a live feed */
+  /** @param oldestMs a stream that began before this time and still sends can show that its URL is a live feed */
   hasFinishingStreams(oldestMs: number): boolean {
     const feeds = this.#findFeeds(oldestMs);
     return [...this.#exchanges.values()].some((exchange) => mayFinish(exchange, feeds));
   }
 
   /** A busy feed always has young subscribers too, so the URL decides, and not the age of each stream. */
-  #findFeeds(oldestMs: number): ReadonlySet<string | undefined> {
-    const old = [...this.#exchanges.values()].filter((each) => each.arrivedMs < oldestMs && isEndless(each));
-    return new Set(old.map(({ url }) => url));
+  #findFeeds(oldestMs: number): ReadonlySet<string> {
+    const old = [...this.#exchanges.values()].filter((each) => each.arrivedMs < oldestMs && isSending(each));
+    return new Set(old.map(({ url }) => url).filter((url) => !this.#finiteRoutes.has(url)));
   }
 
   /** Resolves when the requests that are open now have ended, except for endless streams. */
@@ -177,9 +180,20 @@ function noteWrites(response: ServerResponse, exchange: Exchange): void {
 }
 
 /** A GET stream of events that still sends may well have an end, as the response of a language model does. */
-function mayFinish(exchange: Exchange, feeds: ReadonlySet<string | undefined>): boolean {
-  const isSending = systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
-  return !!exchange.response && isEndless(exchange) && isSending && !feeds.has(exchange.url);
+function mayFinish(exchange: Exchange, feeds: ReadonlySet<string>): boolean {
+  return isSending(exchange) && !feeds.has(exchange.url);
+}
+
+function isSending(exchange: Exchange): boolean {
+  return !!exchange.response && isEndless(exchange) && systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
+}
+
+/** Whether a closed exchange was a GET stream of events that has reached its end before its caller left. */
+function isFinishedStream({ request, response, arrivedMs, sentMs }: Exchange): boolean {
+  if (!response || sentMs === arrivedMs || !response.writableEnded) return false;
+  // HTTP/2 ends the response of a stream that its caller has cancelled.
+  const isCancelled = request.httpVersionMajor > 1 && (request as unknown as Http2ServerRequest).stream.aborted;
+  return !isCancelled && hasEvents(request, response);
 }
 
 /** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */
@@ -197,7 +211,10 @@ function cutOff(channel: Duplex, { request, response }: Exchange): void {
 /** An upgraded connection, such as a WebSocket, or a GET stream of events. The stream of a POST is the result of a call. */
 function isEndless({ request, response }: Exchange): boolean {
   if (!response) return true;
-  if (request.method !== 'GET' || response.writableEnded) return false;
+  return request.method === 'GET' && !response.writableEnded && hasEvents(request, response);
+}
+
+function hasEvents(request: IncomingMessage, response: ServerResponse): boolean {
   // `getHeader` does not know the headers that were passed to `writeHead`.
   const sent = /^content-type: *(.*)/im.exec((response as { _header?: string })._header ?? '')?.[1];
   const type = sent ?? response.getHeader('content-type') ?? request.headers.accept;

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
-import { createServer, type ServerResponse } from 'node:http';
+import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import tls from 'node:tls';
@@ -117,16 +118,77 @@ test('a GET stream of events that is still sending may finish before the clean-u
   expect(close).toHaveReturnedWith(true);
 });
 
+/** Makes the open streams older than the grace. */
+function skipGrace(): void {
+  const { monotonicMs } = systemFacilities;
+  vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => monotonicMs() + 2 * endlessMs);
+}
+
 test('a feed with a stream that is older than the grace is cut off at once, while another young stream finishes', async () => {
   const server = createServer(({ url }, response) => sendEvents(response, url === '/feed' ? Infinity : 40)).listen(0);
   const service = await serve(server, {});
   const feed = (await fetch(`${urlOf(server)}feed`)).text();
-  const { monotonicMs } = systemFacilities;
-  vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => monotonicMs() + 2 * endlessMs);
+  skipGrace();
   const youngFeed = (await fetch(`${urlOf(server)}feed`)).text();
   const answer = (await fetch(urlOf(server))).text();
   await Promise.all([...[feed, youngFeed].map((each) => expect(each).rejects.toThrow('terminated')), service.stop()]);
   expect(await answer).toMatch(/done\n\n$/);
+});
+
+test('a stream that is older than the grace finishes if its route has finished one before', async () => {
+  const eventCounts: Record<string, number> = { '/jobs/first/log': 1, '/jobs/second/log?all': 80, '/feed': Infinity };
+  const server = createServer(({ url = '' }, response) => sendEvents(response, eventCounts[url] ?? 0)).listen(0);
+  const service = await serve(server, {});
+  await (await fetch(`${urlOf(server)}jobs/first/log`)).text();
+  const log = (await fetch(`${urlOf(server)}jobs/second/log?all`)).text();
+  const feed = (await fetch(`${urlOf(server)}feed`)).text();
+  skipGrace();
+  const [events] = await Promise.all([log, expect(feed).rejects.toThrow('terminated'), service.stop()]);
+  expect(events).toMatch(/done\n\n$/);
+});
+
+test('an old silent stream does not make a feed of its URL', async () => {
+  const server = createServer(({ headers }, response) => {
+    if (headers['last-event-id']) sendEvents(response, 80);
+    else response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
+  }).listen(0);
+  const service = await serve(server, {});
+  const silent = (await fetch(urlOf(server))).text();
+  skipGrace();
+  const resumed = (await fetch(urlOf(server), { headers: { 'last-event-id': '7' } })).text();
+  const [events] = await Promise.all([resumed, expect(silent).rejects.toThrow('terminated'), service.stop()]);
+  expect(events).toMatch(/done\n\n$/);
+});
+
+type Subscribe = (url: string) => Promise<Readable>;
+
+const subscribeOverHttp1: Subscribe = async (url) => (await once(get(url), 'response'))[0];
+
+const subscribeOverHttp2: Subscribe = async (url) => {
+  const session = http2.connect(url).on('error', () => {});
+  return session.request();
+};
+
+test.each([
+  ['HTTP/1.1', () => createServer(), subscribeOverHttp1],
+  ['HTTP/2', () => http2.createServer(), subscribeOverHttp2],
+])('a feed over %s stays a feed although it ends the streams of callers that have left', async (_, create, call) => {
+  const server: Server = create().listen(0);
+  const closed: Promise<unknown>[] = [];
+  server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+    sendEvents(response, Number.POSITIVE_INFINITY);
+    request.once('close', () => response.end());
+    closed.push(once(response, 'close'));
+  });
+  const service = await serve(server, {});
+  const leaving = await call(urlOf(server));
+  await once(leaving, 'data');
+  leaving.destroy();
+  await closed[0];
+  const staying = await call(urlOf(server));
+  await once(staying, 'data');
+  skipGrace();
+  await Promise.all([expect(text(staying)).rejects.toThrow(), service.stop()]);
 });
 
 test('the clean-up of one of two names waits for a GET stream of events that is still sending', async () => {

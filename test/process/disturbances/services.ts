@@ -78,13 +78,15 @@ export async function startService(
   return { program, id, address: String(interfaces.REST) };
 }
 
+type StreamPath = '/feed' | '/answer' | '/logs/short' | '/logs/long';
+
 export interface OpenResponse {
   /** The whole body, or nothing if the response has ended with an error. */
   readonly body: Promise<string | undefined>;
 }
 
 /** Sends a GET on a new connection, and waits for the headers of its response. */
-export async function openResponse({ address }: Service, path: '/feed' | '/answer' | '/pid'): Promise<OpenResponse> {
+export async function openResponse({ address }: Service, path: StreamPath | '/pid'): Promise<OpenResponse> {
   const request = get(address + path, { agent: false });
   const [response] = (await once(request, 'response')) as [IncomingMessage];
   request.on('error', (error) => response.destroy(error));

@@ -1,7 +1,8 @@
 """Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
 
 ``/events`` sends one event and then waits for ever, ``/answer`` sends events for four seconds, and ``/ticker`` for ever.
-Their events say whether the program has cleaned up. ``/hang`` never responds, and ``/`` returns the names of the headers.
+``/ticker?once`` ends after one event. The events say whether the program has cleaned up.
+``/hang`` never responds, and ``/`` returns the names of the headers.
 """
 
 import asyncio
@@ -19,11 +20,12 @@ from wsgiref.simple_server import WSGIServer, make_server
 from chora_manifest_client import ManifestClient
 
 EVENT = b"data: 1\n\n"
+EVENT_COUNTS = {"/answer": 40, "/ticker?once": 1}
 cleaned_up = threading.Event()
 
 
 def events_of(path: str) -> Iterator[bytes]:
-    for _ in range(40) if path == "/answer" else itertools.count():
+    for _ in range(EVENT_COUNTS[path]) if path in EVENT_COUNTS else itertools.count():
         yield b"data: cleaned up\n\n" if cleaned_up.is_set() else EVENT
     yield b"data: done\n\n"
 
@@ -56,12 +58,12 @@ class Handler(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("content-length", 0)))
         if self.path == "/hang":
             threading.Event().wait()
-        if self.path in ("/answer", "/ticker"):
+        if self.path in (*EVENT_COUNTS, "/ticker"):
             self.send_response(200)
             self.send_header("Content-Type", "text/event-stream")
             self.send_header("Connection", "close")
             self.end_headers()
-            with suppress(BrokenPipeError):
+            with suppress(ConnectionError):
                 for event in answer(self.path):
                     self.wfile.write(event)
             return
@@ -90,7 +92,10 @@ async def asgi(scope: Any, receive: Any, send: Any) -> None:
         await send({"type": "websocket.accept"})
     elif scope["path"] in ("/answer", "/ticker"):
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
-        for event in events_of(scope["path"]):
+        disconnect = asyncio.ensure_future(receive())
+        for event in events_of("/ticker?once" if scope["query_string"] else scope["path"]):
+            if disconnect.done():
+                break
             await send({"type": "http.response.body", "body": event, "more_body": True})
             await asyncio.sleep(0.1)
         await send({"type": "http.response.body"})

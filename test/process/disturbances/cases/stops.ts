@@ -32,9 +32,9 @@ async function openOldFeed(service: Service): Promise<OpenResponse> {
 const countHiddenCuts = async ({ body }: OpenResponse): Promise<number> => Number((await body) !== undefined);
 
 /** The time of this stop counts from the end of the response, so that a build gains nothing by cutting the response. */
-async function stopDuringAnswer(service: Service): Promise<Counts> {
-  const answer = await openResponse(service, '/answer');
-  await sleep(youngMs);
+async function stopDuringAnswer(service: Service, isOld = false): Promise<Counts> {
+  const answer = await openResponse(service, isOld ? '/logs/long' : '/answer');
+  await sleep(isOld ? olderThanGraceMs : youngMs);
   const stopped = timeStop(service);
   const isComplete = (await answer.body)?.includes('data: end');
   const answeredMs = performance.now();
@@ -74,6 +74,14 @@ export const stopCases: readonly Case[] = [
     run: withEachServer(async (service) => {
       const feed = await openOldFeed(service);
       return { ...(await stopDuringAnswer(service)), hiddenCuts: await countHiddenCuts(feed) };
+    }),
+  },
+  {
+    title: 'a stop meets a response that streams for longer than the grace',
+    lostBy: '0.6.0',
+    run: withEachServer(async (service) => {
+      await (await openResponse(service, '/logs/short')).body;
+      return stopDuringAnswer(service, true);
     }),
   },
   { title: 'a stop meets a young response that streams', lostBy: '0.6.0', run: withEachServer(stopDuringAnswer) },

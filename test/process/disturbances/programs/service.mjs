@@ -7,7 +7,7 @@ const { ManifestClient } = await import(`${process.env.BUILD_ROOT}/dist/client/i
 const { name, host, port, metadata, ttl } = JSON.parse(process.env.SERVICE);
 
 /** The number of events in each stream, which sends two events a second. */
-const eventCounts = { '/feed': Number.POSITIVE_INFINITY, '/answer': 24 };
+const eventCounts = { '/feed': Number.POSITIVE_INFINITY, '/answer': 24, '/logs/short': 1, '/logs/long': 74 };
 
 async function stream(response, eventCount) {
   response.writeHead(200, { 'content-type': 'text/event-stream' });

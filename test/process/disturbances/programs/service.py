@@ -13,13 +13,14 @@ from typing import Any, Dict, Iterator, Optional
 from chora_manifest_client import ManifestClient
 
 SETTINGS = json.loads(os.environ["SERVICE"])
-STREAMS = ("/feed", "/answer")
+EVENT_COUNTS = {"/answer": 24, "/logs/short": 1, "/logs/long": 74}
+STREAMS = ("/feed", *EVENT_COUNTS)
 EVENT_SECONDS = 0.5
 
 
 def make_events(path: str) -> Iterator[bytes]:
     part = b"data: part\n\n"
-    return itertools.repeat(part) if path == "/feed" else iter([part] * 24 + [b"data: end\n\n"])
+    return itertools.repeat(part) if path == "/feed" else iter([part] * EVENT_COUNTS[path] + [b"data: end\n\n"])
 
 
 def issue_receipt(call: Optional[str], method: str) -> bytes:

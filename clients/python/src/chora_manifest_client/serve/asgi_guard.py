@@ -8,12 +8,14 @@ from typing import Any, Awaitable, Callable, Dict, List, Set, Tuple
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
+from .feeds import Feeds
 from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
 Message = Dict[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
+Application = Callable[[Message, Receive, Send], Awaitable[None]]
 
 _SERVICE_HEADER = SERVICE_HEADER.encode()
 
@@ -24,7 +26,7 @@ class Exchange(OpenWork):
     def __init__(self, scope: Message) -> None:
         super().__init__(Work.ENDLESS_STREAM if scope["type"] == "websocket" else Work.REQUEST)
         self.scope = scope
-        self.url = scope.get("path"), scope.get("query_string")
+        self.url = scope.get("path", ""), scope.get("query_string")
         self.task: Any = asyncio.current_task()
         self.is_refused = False
         self.is_cancelled = False
@@ -37,10 +39,11 @@ class Exchange(OpenWork):
 class AsgiGuard:
     """An ASGI application that refuses the requests for other services, and knows which of the others are open."""
 
-    def __init__(self, app: Callable[[Message, Receive, Send], Awaitable[None]], mark: str, arrivals: Arrivals) -> None:
+    def __init__(self, app: Application, mark: str, arrivals: Arrivals, feeds: Feeds) -> None:
         self.app = app
         self._mark = mark
         self._arrivals = arrivals
+        self._feeds = feeds
         self.open: Set[Exchange] = set()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
@@ -59,7 +62,7 @@ class AsgiGuard:
             elif scope["type"] == "websocket":
                 await self.app(scope, _noting_disconnect(exchange, receive), send)
             else:
-                await self.app(scope, receive, self._noting_response(exchange, send))
+                await self.app(scope, _noting_disconnect(exchange, receive), self._noting_response(exchange, send))
         except asyncio.CancelledError:
             if not exchange.is_cancelled:
                 raise
@@ -82,8 +85,11 @@ class AsgiGuard:
                 message = {**message, "headers": headers}
             if exchange.work is Work.ENDLESS_STREAM:
                 exchange.note_event()
+            is_last = message["type"] == "http.response.body" and not message.get("more_body")
+            if is_last:
+                self._feeds.note_end(exchange)
             await send(message)
-            if message["type"] == "http.response.body" and not message.get("more_body"):
+            if is_last:
                 self.open.discard(exchange)
 
         return noting
@@ -94,6 +100,8 @@ def _noting_disconnect(exchange: Exchange, receive: Receive) -> Receive:
         message = await receive()
         if message["type"] == "websocket.disconnect":
             exchange.work = Work.FINITE_STREAM  # The handler is cleaning up.
+        elif message["type"] == "http.disconnect":
+            exchange.has_lost_caller = True
         return message
 
     return noting

@@ -9,6 +9,7 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
+from .feeds import Feeds
 from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
@@ -29,7 +30,9 @@ class Connection(OpenWork):
         self.is_cut = False
 
 
-def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[socket.socket, Connection]) -> type:
+def guarded_handler(
+    base: Any, mark: str, arrivals: Arrivals, feeds: Feeds, connections: Dict[socket.socket, Connection]
+) -> type:
     """Returns a subclass that refuses the requests for other services, and keeps ``connections`` up to date."""
 
     def state_of(handler: Any) -> Connection:
@@ -40,6 +43,7 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
 
     def await_request(handler: Any) -> None:
         state = state_of(handler)
+        feeds.note_end(state)
         state.work, state.idle_since = Work.REQUEST, time.monotonic()
 
     def expect_content(handler: Any, content_type: str) -> None:
@@ -50,7 +54,11 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
 
         def noting(data: bytes) -> Any:
             state.note_event()
-            return write(data)
+            try:
+                return write(data)
+            except OSError:
+                state.has_lost_caller = True
+                raise
 
         handler.wfile.write, state.are_writes_noted = noting, True
 
@@ -63,6 +71,10 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
         await_request(handler)
         base.handle_one_request(handler)
 
+    def finish(handler: Any) -> None:
+        feeds.note_end(state_of(handler))
+        base.finish(handler)
+
     def handle_expect_100(handler: Any) -> bool:
         return bool(refusal_of(handler) or base.handle_expect_100(handler))
 
@@ -72,7 +84,8 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
         arrivals.note()
         if not base.parse_request(handler):
             return False
-        state.url = handler.path
+        path, _, query = handler.path.partition("?")
+        state.url = path, query
         if refusal := refusal_of(handler):
             state.work, state.is_refused = Work.ENDLESS_STREAM, True
             _refuse(handler, refusal)
@@ -102,7 +115,7 @@ def guarded_handler(base: Any, mark: str, arrivals: Arrivals, connections: Dict[
         return base.get_environ(handler)
 
     methods = [setup, handle_one_request, handle_expect_100, parse_request, send_response_only, end_headers, send_header]
-    own: List[Any] = [*methods, get_environ]
+    own: List[Any] = [*methods, finish, get_environ]
     return type(base.__name__, (base,), {each.__name__: each for each in own if hasattr(base, each.__name__)})
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import math
 import time
-from typing import Hashable, Sequence, Set, Tuple
+from typing import Hashable, Set, Tuple
 
 #: A stream has this time to react to each step of the stop.
 REACTION_SECONDS = 1.0
@@ -52,7 +52,7 @@ class Grace:
 
     @property
     def oldest_stream_at(self) -> float:
-        """A stream that began before this time shows that its URL is a live feed, because it has outlasted a grace."""
+        """A stream that began before this time can show that its URL is a live feed, because it has outlasted a grace."""
         return min(self._began_at, time.monotonic()) - self.seconds
 
     @property
@@ -68,23 +68,25 @@ class OpenWork:
     def __init__(self, work: Work = Work.REQUEST) -> None:
         self.work = work
         #: The path and the query of the request.
-        self.url: Hashable = None
+        self.url: Tuple[str, Hashable] = "", None
         self.arrived_at = time.monotonic()
+        self.has_lost_caller = False
         self._sent_at = -math.inf
 
     def note_event(self) -> None:
         """Call this when a stream of events sends something."""
         self._sent_at = time.monotonic()
 
+    @property
+    def has_sent_events(self) -> bool:
+        return self.work is Work.ENDLESS_STREAM and self._sent_at >= self.arrived_at
+
+    @property
+    def is_sending(self) -> bool:
+        return self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
+
     def present_work(self, feeds: Set[Hashable]) -> Work:
-        is_sending = self.work is Work.ENDLESS_STREAM and time.monotonic() - self._sent_at < _SILENT_SECONDS
-        return Work.SENDING_STREAM if is_sending and self.url not in feeds else self.work
-
-
-def find_feeds(open_work: Sequence[OpenWork], grace: Grace) -> Set[Hashable]:
-    """Returns the URLs of live feeds. A busy feed always has young subscribers too, so the age of each stream cannot decide."""
-    oldest_at = grace.oldest_stream_at
-    return {each.url for each in open_work if each.work is Work.ENDLESS_STREAM and each.arrived_at < oldest_at}
+        return Work.SENDING_STREAM if self.is_sending and self.url not in feeds else self.work
 
 
 def work_of(method: str, content_type: str) -> Work:

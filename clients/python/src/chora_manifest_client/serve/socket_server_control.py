@@ -14,8 +14,9 @@ from typing import Any, Callable, Dict, List
 
 from .arrivals import Arrivals
 from .cutting import reset, reset_at_close, shut_down
+from .feeds import Feeds
 from .handler_guard import Connection, guarded_handler
-from .open_work import REACTION_SECONDS, STREAMS, Grace, Work, find_feeds
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
 
 #: A request may be on its way over a connection that has been idle for less than this time.
 _IDLE_SECONDS = 0.5
@@ -28,6 +29,7 @@ class SocketServerControl:
     def __init__(self, server: socketserver.TCPServer, mark: str, grace: Grace) -> None:
         self._server: Any = server
         self._grace = grace
+        self._feeds = Feeds(grace)
         self.has_tls = isinstance(server.socket, ssl.SSLSocket)
         self.arrivals = Arrivals()
         self._connections: Dict[socket.socket, Connection] = {}
@@ -39,7 +41,7 @@ class SocketServerControl:
         handler: Any = server.RequestHandlerClass
         self.sees_requests = isinstance(handler, type) and issubclass(handler, BaseHTTPRequestHandler)
         if self.sees_requests:
-            server.RequestHandlerClass = guarded_handler(handler, mark, self.arrivals, self._connections)
+            server.RequestHandlerClass = guarded_handler(handler, mark, self.arrivals, self._feeds, self._connections)
 
     def address(self) -> Any:
         return self._server.socket.getsockname()
@@ -173,5 +175,5 @@ class SocketServerControl:
 
     def _open(self, *kinds: Work) -> List[socket.socket]:
         connections = self._connections.copy()
-        feeds = find_feeds(list(connections.values()), self._grace)
+        feeds = self._feeds.find(list(connections.values()))
         return [request for request, state in connections.items() if state.present_work(feeds) in kinds]

@@ -13,7 +13,8 @@ from ..exit_handlers import PROPAGATION_SECONDS
 from .arrivals import Arrivals
 from .asgi_guard import AsgiGuard, Exchange
 from .cutting import reset_at_close
-from .open_work import REACTION_SECONDS, STREAMS, Grace, Work, find_feeds
+from .feeds import Feeds
+from .open_work import REACTION_SECONDS, STREAMS, Grace, Work
 
 _POLL_SECONDS = 0.05
 
@@ -27,6 +28,7 @@ class UvicornControl:
         self._server = server
         self._mark = mark
         self._grace = grace
+        self._feeds = Feeds(grace)
         self.has_tls = bool(server.config.is_ssl)
         self.arrivals = Arrivals()
         self._handle_exit = server.handle_exit
@@ -49,7 +51,7 @@ class UvicornControl:
         def load_guarded() -> None:
             if not config.loaded:
                 load()
-            config.loaded_app = self._guard = AsgiGuard(config.loaded_app, self._mark, self.arrivals)
+            config.loaded_app = self._guard = AsgiGuard(config.loaded_app, self._mark, self.arrivals, self._feeds)
 
         config.load = load_guarded
         if config.loaded:
@@ -156,7 +158,7 @@ class UvicornControl:
 
     def _open(self, *kinds: Work) -> List[Exchange]:
         exchanges = list(self._guard.open.copy()) if self._guard else []
-        feeds = find_feeds(exchanges, self._grace)
+        feeds = self._feeds.find(exchanges)
         return [each for each in exchanges if each.present_work(feeds) in kinds]
 
     def _in_loop(self, action: Callable[[], object]) -> bool:

@@ -1,0 +1,46 @@
+"""Tells live feeds from long responses.
+
+A stream of events does not say whether it has an end, and a long response looks like a live feed until it ends. But a route
+that has once finished a stream serves responses.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Hashable, Sequence, Set
+
+from ..recent_map import RecentMap
+from .open_work import Grace, OpenWork
+
+#: A server remembers at least half of this many routes.
+_MAX_ROUTES = 200
+
+
+class Feeds:
+    """What one server has learnt about its GET streams of events."""
+
+    def __init__(self, grace: Grace) -> None:
+        self._grace = grace
+        self._finite_routes: RecentMap[bool] = RecentMap(_MAX_ROUTES)
+
+    def note_end(self, work: OpenWork) -> None:
+        """Call this when the program has ended a response. A feed ends too, but only after its subscriber has left."""
+        if work.has_sent_events and not work.has_lost_caller:
+            self._finite_routes.set(_guess_route(work), True)
+
+    def find(self, open_work: Sequence[OpenWork]) -> Set[Hashable]:
+        """Returns the URLs of live feeds. A busy feed always has young subscribers too, so each stream's age cannot decide."""
+        oldest_at = self._grace.oldest_stream_at
+        old = [each for each in open_work if each.is_sending and each.arrived_at < oldest_at]
+        return {each.url for each in old if not self._finite_routes.get(_guess_route(each))}
+
+
+def _guess_route(work: OpenWork) -> Hashable:
+    """Any later segment of a path can be an id, and so can a first one with a digit.
+
+    A feed that is mistaken for a response only delays the stop, so paths count as one route if they have the same depth and
+    the same beginning.
+    """
+    path, _ = work.url
+    first, *others = path[1:].split("/")
+    return len(others), "*" if re.search("[0-9]", first) else first
