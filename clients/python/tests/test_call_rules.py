@@ -255,13 +255,11 @@ class Lookups(unittest.TestCase):
         target.breaker.reset()
         self.assertEqual(self.reached(url, 200, 200), [target.address] * 2)
 
-    def test_only_the_location_of_an_accepted_request_stays_with_a_drained_instance(self) -> None:
+    def test_a_redirect_and_a_link_stay_with_a_drained_instance(self) -> None:
         target = self.begin().target
         with mock.patch.object(target, "record", dict(target.record, draining=True)):
-            for status in (202, 303):
-                self.redirect(target, f"/jobs/{status}", status)
-            reached = {status: self.reached(f"{target.address}/jobs/{status}", 200) for status in (202, 303)}
-        self.assertEqual({status: each == [target.address] for status, each in reached.items()}, {202: True, 303: False})
+            for url in (self.redirect(target, "/jobs/7", 303), f"{target.address}/jobs/8"):
+                self.assertEqual(self.reached(url, 200, 200), [target.address] * 2)
 
     def test_the_location_of_an_accepted_request_changes_only_if_it_has_the_base_path(self) -> None:
         plain, below = self.begin().target, self.add("shop", "http://h:1/api").target

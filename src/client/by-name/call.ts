@@ -65,7 +65,7 @@ export class BalancedCall {
     this.#owner = session === null ? undefined : balancer.ownerOf(session);
     this.#linked = address === undefined ? undefined : findLinked(outsiders ?? balancer, address, !this.#owner);
     // Another instance could accept a write that belongs to the linked one, such as the next part of an upload.
-    const linked = safeMethods.has(method) ? this.#linked?.chooseReader(balancer, resource) : this.#linked?.target;
+    const linked = safeMethods.has(method) ? this.#linked?.chooseReader(balancer, this.#request) : this.#linked?.target;
     const target = linked ?? this.#owner ?? balancer.choose();
     if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
     this.#balancer = balancer;

@@ -6,7 +6,7 @@ import { BalancedCall } from './call.ts';
 import type { CalledService } from './called-services.ts';
 import { directDispatcher } from './dispatchers.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
-import { findJob, type Hop, isFollowing, isRedirected, rewriteLocation } from './fetch-redirects.ts';
+import { type Hop, isFollowing, isRedirected, rewriteLocation } from './fetch-redirects.ts';
 import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
 import { isRedirect, isShortage, isUnseen, type Outcome } from './outcomes.ts';
 import { explainShortage } from './shortages.ts';
@@ -72,8 +72,6 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
 }
 
 function nameLocation(service: CalledService, response: Response, hop: Hop, requested: string, target: Target): void {
-  const job = response.status === 202 && findJob(response, requested, target);
-  if (job) service.balancer.noteJob(job.pathname + job.search);
   const renamed = rewriteLocation(response, hop.url, requested, target);
   // A created resource belongs to the whole service.
   if (renamed && response.status !== 201 && !isRedirected(response, hop.init))

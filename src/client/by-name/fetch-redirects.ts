@@ -49,12 +49,6 @@ export function rewriteLocation(
   return url;
 }
 
-/** Returns the `Location` of a 202 as a URL of the service, if it leads to the instance that has answered. */
-export function findJob(response: Response, requested: string, { record, address }: Target): URL | undefined {
-  const location = parseLocation(response, requested);
-  return location && toServiceUrl(location, record.name, address);
-}
-
 /** Whether the response is a redirect that the caller does not get. */
 export function isRedirected({ status, headers }: Response, init: RequestInit): boolean {
   if (!isRedirect(status) || init.redirect === 'manual') return false;

@@ -1,7 +1,8 @@
 /**
  * A redirect or a link with the address of an instance can mean two things, and the caller cannot know which: a result that
- * only this instance has, or a page that all instances serve. So the instance is a preference. A call that is safe to
- * repeat leaves it when it is in trouble, and goes back to it if the other instances cannot help.
+ * only this instance has, or a page that all instances serve. Another instance may answer 200 for a result that it lacks,
+ * so a drain or a pause is no reason to ask it. A call that is safe to repeat leaves the instance only if the same request
+ * has failed there, and goes back to it if the other instances cannot help.
  */
 
 import type { Balancer, Target } from './balancer.ts';
@@ -10,12 +11,11 @@ import { toServiceUrl } from './service-urls.ts';
 
 /**
  * - `preferred`: the call has begun at the instance, and may leave it
- * - `spared`: the call has begun elsewhere, because the instance drains although it works
- * - `skipped`: the call has begun elsewhere, because the instance is paused or unhealthy
+ * - `skipped`: the call has begun elsewhere, because the instance is paused and has failed the same request
  * - `failed`: the instance could not serve the call, which goes on elsewhere
  * - `final`: the instance's response is the result of the call, and the call never goes back to it
  */
-type Stage = 'preferred' | 'spared' | 'skipped' | 'failed' | 'final';
+type Stage = 'preferred' | 'skipped' | 'failed' | 'final';
 
 /** The instance that the URL of one call means. */
 export class LinkedInstance {
@@ -38,16 +38,15 @@ export class LinkedInstance {
 
   /**
    * Returns the instance for the first attempt of a request that only reads. A substitute comes from the balancer of the call.
-   * @param resource the path and the query
+   * @param request the method, the path and the query
    */
-  chooseReader(balancer: Balancer, resource: string): Target {
+  chooseReader(balancer: Balancer, request: string): Target {
+    const { breaker, responses } = this.target;
     const nowMs = balancer.settings.facilities.monotonicMs();
-    const isWorking = works(this.target, nowMs);
-    const staysInUse = !this.target.record.draining || balancer.hasJob(resource);
-    if (this.#stage === 'final' || (isWorking && staysInUse)) return this.target;
+    if (this.#stage === 'final' || breaker.isAvailable(nowMs) || !responses.hasFailedLink(request)) return this.target;
     const substitute = balancer.chooseAnother(({ address }) => address === this.target.address);
-    if (!substitute || substitute.record.draining || !works(substitute, nowMs)) return this.target;
-    this.#stage = isWorking ? 'spared' : 'skipped';
+    if (!substitute || !takesCalls(substitute, nowMs)) return this.target;
+    this.#stage = 'skipped';
     return substitute;
   }
 
@@ -67,8 +66,7 @@ export class LinkedInstance {
     this.#stage = 'final';
     if (stage === 'preferred' || stage === 'final') return false;
     if (isUnseen(outcome) || isUnserved(outcome)) return stage !== 'failed';
-    // An instance that lacks a result may redirect to another page, and the caller would take that page for the result.
-    if (isRedirect(outcome)) return stage === 'spared' || this.#isTargetOf(location);
+    if (isRedirect(outcome)) return this.#isTargetOf(location);
     return isRejection(outcome);
   }
 
@@ -81,6 +79,6 @@ export class LinkedInstance {
   }
 }
 
-function works({ record, breaker }: Target, nowMs: number): boolean {
-  return record.status !== 'unhealthy' && breaker.isAvailable(nowMs);
+function takesCalls({ record, breaker }: Target, nowMs: number): boolean {
+  return !record.draining && record.status !== 'unhealthy' && breaker.isAvailable(nowMs);
 }

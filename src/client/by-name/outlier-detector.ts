@@ -3,6 +3,7 @@
  * however many instances the service has.
  */
 
+import { RecentMap } from '../../shared/base/recent-map.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { CusumTest, Evidence } from './cusum.ts';
 import { ErrorHistory, ErrorTest } from './error-test.ts';
@@ -16,6 +17,9 @@ const maxEarlyEnds = 3;
 
 /** If this many redirects follow a failure without another one, the caller no longer follows them, and they count again. */
 const maxDoubtedRedirects = 10;
+
+/** The latest failed links of one registration are remembered: at most this many, and at least half as many. */
+const maxFailedLinks = 64;
 
 /** The latest responses of one registration. */
 export class RecentResponses {
@@ -32,6 +36,19 @@ export class RecentResponses {
   readonly ofServerErrors = new ErrorHistory();
   readonly ofUnserved = new Evidence();
   #doubtedRedirects = 0;
+  #failedLinks: RecentMap<string, boolean> | undefined;
+
+  /** Notes the outcome of a request that a redirect or a link has led to this instance. */
+  noteLink(request: string, outcome: Outcome): void {
+    const hasFailed = isFailure(outcome);
+    if (!hasFailed && !this.hasFailedLink(request)) return;
+    this.#failedLinks ??= new RecentMap(maxFailedLinks);
+    this.#failedLinks.set(request, hasFailed);
+  }
+
+  hasFailedLink(request: string): boolean {
+    return this.#failedLinks?.get(request) === true;
+  }
 
   /**
    * Returns whether an outcome says anything about the instance. A broken program's router still redirects to its own
@@ -43,8 +60,7 @@ export class RecentResponses {
       this.#doubtedRedirects--;
       return false;
     }
-    const hasFailed = isUnserved(outcome) || isErrorStatus(outcome);
-    if (!hasFailed) this.#doubtedRedirects = 0;
+    if (!isFailure(outcome)) this.#doubtedRedirects = 0;
     else if (isLinked) this.#doubtedRedirects = maxDoubtedRedirects;
     return true;
   }
@@ -168,6 +184,10 @@ function hasNoErrors({ ofErrors }: RecentResponses): boolean {
 /** An instance whose quota is used up gives no 500 either, but it cannot take over the calls of another one. */
 function servesMostCalls({ ofErrors, ofServerErrors }: RecentResponses): boolean {
   return ofServerErrors.errors === 0 && !ofErrors.hasMostlyErrors;
+}
+
+function isFailure(outcome: Outcome): boolean {
+  return isUnserved(outcome) || isErrorStatus(outcome);
 }
 
 function isServed(outcome: Outcome | undefined): boolean {

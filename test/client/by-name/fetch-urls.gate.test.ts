@@ -180,7 +180,7 @@ test('a returned redirect leaves an instance that fails, and goes back if the ot
   expect(await reached()).toEqual(new Set(id));
 });
 
-test('a drained instance gets the polls of the job that it has accepted, but no other links', async () => {
+test('a drained instance gets its links, although another instance would answer 200', async () => {
   const { client, add } = await billing('closed');
   const REST = await listening((response, { method }) =>
     response.writeHead(method === 'POST' ? 202 : 200, { location: '/jobs/7' }).end('owner'),
@@ -190,7 +190,9 @@ test('a drained instance gets the polls of the job that it has accepted, but no 
   const accepted = await call('http://jobs/', post);
   await add('other', (response) => response.end('pending'), { name: 'jobs' });
   await client.setMaintenance({ name: 'jobs', id: 'owner', draining: true });
-  await expect.poll(() => textOf(call(`${REST}/page/2`))).toBe('pending');
+  const readTwice = async () => [await textOf(call('http://jobs/')), await textOf(call('http://jobs/'))];
+  await expect.poll(readTwice, { timeout: patienceMs }).toEqual(['pending', 'pending']);
+  expect(await textOf(call(`${REST}/page/2`))).toBe('owner');
   expect(await textOf(call(new URL(accepted.headers.get('location') ?? '', accepted.url)))).toBe('owner');
 });
 

@@ -17,7 +17,7 @@ import { registryCases } from './cases/registry.ts';
 import { routeCases } from './cases/routes.ts';
 import { stopCases } from './cases/stops.ts';
 import { buildContenders, type Contender, candidateName } from './contenders.ts';
-import { findLosses, formatRow, toRows } from './measures.ts';
+import { findLosses, formatRow, toRows, withoutFigure } from './measures.ts';
 import { finishAll } from './trial.ts';
 
 const seed = process.env.DISTURBANCE_SEED ?? '1';
@@ -39,7 +39,7 @@ describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, no
     await cluster?.stop();
   });
 
-  for (const { title, lostBy, noise, isSkipped, run } of cases) {
+  for (const { title, lostBy, conceded, noise, isSkipped, run } of cases) {
     test.skipIf(isSkipped).concurrent(title, async ({ expect, onTestFinished, onTestFailed }) => {
       const shared = { registry: cluster?.url(0) ?? '', hooks: { onTestFinished, onTestFailed } };
       // The contenders run at the same time, so that the load of the machine is the same for all of them.
@@ -50,7 +50,8 @@ describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, no
       const rows = toRows(new Map(await finishAll(trials)));
       console.log([title, ...rows.map(formatRow).sort()].join('\n  '));
 
-      expect(findLosses(rows, candidateName, noise).map(formatRow)).toEqual([]);
+      const limits = conceded ? withoutFigure(rows, conceded.to, conceded.measure) : rows;
+      expect(findLosses(limits, candidateName, noise).map(formatRow)).toEqual([]);
       if (lostBy) expect(findLosses(rows, lostBy, noise), `the known losses of ${lostBy}`).not.toEqual([]);
     });
   }

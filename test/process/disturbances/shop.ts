@@ -87,6 +87,8 @@ export class ShopInstance {
         return { status: 303, location: this.#storeResult() };
       case 'POST /reports':
         return { status: 202, location: this.#storeResult() };
+      case 'GET /progress-link':
+        return { status: 200, link: this.#storeResult('progress') };
       case 'GET /report-link':
         return { status: 200, link: this.#storeResult() };
       default:
@@ -94,8 +96,8 @@ export class ShopInstance {
     }
   }
 
-  #storeResult(): string {
-    const path = `/results/${randomUUID()}`;
+  #storeResult(kind = 'results'): string {
+    const path = `/${kind}/${randomUUID()}`;
     this.#results.add(path);
     return this.address + path;
   }
@@ -107,6 +109,8 @@ export class ShopInstance {
     // For this user, 429 is the right response.
     if (headers['x-user'] === 'over-quota') return { status: 429, receipt: randomUUID() };
     if (url.startsWith('/results/') && !this.#results.has(url)) return { status: 404 };
+    // An instance calls each job pending that it does not know.
+    if (url.startsWith('/progress/') && !this.#results.has(url)) return { status: 200 };
     if (url === '/checkouts') {
       if (this.#openCheckouts >= checkouts.capacity) return { status: 503 };
       this.#openCheckouts++;

@@ -16,6 +16,8 @@ interface Scene {
   readonly trial: Trial;
   readonly traffic: Traffic;
   readonly instances: readonly ShopInstance[];
+  /** The condition of an instance after its drain. */
+  readonly drainedCondition?: Condition;
 }
 
 interface Setting {
@@ -85,7 +87,10 @@ async function callAmongErrors(trial: Trial, library: Library): Promise<Counts> 
 }
 
 /** Gets a link, drains the instance that has sent it, and then reads the link again and again. */
-async function readLinkOfDrained({ traffic, instances }: Scene, ...request: Parameters<Send>): Promise<Counts> {
+async function readLinkOfDrained(
+  { traffic, instances, drainedCondition }: Scene,
+  ...request: Parameters<Send>
+): Promise<Counts> {
   for (const instance of instances) instance.requestCount = 0;
   const link = linkIn(await traffic.prepare((send) => send(...request)));
   const drained = instances.find(({ requestCount }) => requestCount > 0);
@@ -97,10 +102,17 @@ async function readLinkOfDrained({ traffic, instances }: Scene, ...request: Para
     for (const _ of [...instances, ...instances]) await traffic.prepare((send) => send('GET', '/other'), otherLane);
     return drained.requestCount === 0;
   });
+  drained.condition = drainedCondition ?? 'working';
   await traffic.repeat(callCount / 2, (send) => send('GET', link));
-  const isOnlyThere = link.includes('/results/');
-  return { ...traffic.count(), ...(!isOnlyThere && { callsAtDrained: drained.requestCount }) };
+  const isUnneeded = link.endsWith('/items/') && !drainedCondition;
+  return { ...traffic.count(), ...(isUnneeded && { callsAtDrained: drained.requestCount }) };
 }
+
+/**
+ * Release 0.6.0 sends no link to a drained instance, and so it misses each result that only this instance has. A caller
+ * cannot tell such a result from a page that all instances serve, because another instance can answer 200 for both.
+ */
+const linksAtDrained: Case['conceded'] = { to: '0.6.0', measure: 'callsAtDrained' };
 
 export const callCases: readonly Case[] = [
   {
@@ -146,13 +158,23 @@ export const callCases: readonly Case[] = [
   },
   {
     title: 'a stored link names a drained instance',
-    lostBy: '0.7.0',
+    conceded: linksAtDrained,
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'GET', '/catalog')),
   },
   {
     title: 'a returned 303 names a drained instance',
-    lostBy: '0.7.0',
+    conceded: linksAtDrained,
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'POST', '/login')),
+  },
+  {
+    title: 'a stored link names a drained instance that has begun to answer 503',
+    lostBy: '0.7.0',
+    run: withEachLibrary({}, (scene) => readLinkOfDrained({ ...scene, drainedCondition: 503 }, 'GET', '/catalog')),
+  },
+  {
+    title: 'only a drained instance knows a job, and the others call it pending',
+    lostBy: '0.6.0',
+    run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'GET', '/progress-link')),
   },
   {
     title: 'only one instance has a result',

@@ -26,9 +26,6 @@ _SAMPLE_SIZE = 16
 #: A balancer remembers at least half of this many MCP sessions, and forgets those that were not used for longest.
 _MAX_SESSIONS = 20_000
 
-#: A balancer remembers the latest jobs: at most this many, and at least half as many.
-_MAX_JOBS = 2_000
-
 Targets = Sequence[Target]
 Condition = Callable[[Target], bool]
 
@@ -58,9 +55,6 @@ class Balancer:
         self.targets: Dict[str, Target] = {}
         #: The id of the instance that has issued each ``Mcp-Session-Id``.
         self._sessions: RecentMap[str] = RecentMap(_MAX_SESSIONS)
-        #: The path and the query of each ``Location`` of a 202. An instance drains to finish its jobs, and another one may
-        #: call them pending for ever.
-        self.jobs: RecentMap[bool] = RecentMap(_MAX_JOBS)
         self._outliers = OutlierDetector()
         self._rotation = Rotation(settings.random)
         #: A second rotation spreads the turns of avoided instances. With only one, the same neighbour would get them all.
@@ -126,6 +120,8 @@ class Balancer:
 
     def note(self, target: Target, request: str, outcome: Outcome, is_first: bool, is_linked: bool = False) -> None:
         """Notes how an attempt has ended. Only ``Call`` calls this."""
+        if is_linked:
+            target.responses.note_link(request, outcome)
         if not target.responses.counts(outcome, is_linked):
             return
         if outcome not in SHORTAGES and self._outliers.note(target.breaker, target.responses, request, outcome):

@@ -67,7 +67,7 @@ class Call:
                 self._linked = LinkedInstance(target, outsiders or balancer, may_leave=not self._owner)
                 # Another instance could accept a write that belongs to the linked one, such as the next part of an upload.
                 if method in _SAFE_METHODS:
-                    target = self._linked.choose_reader(balancer, path, query)
+                    target = self._linked.choose_reader(balancer, self._request)
             target = target or self._owner or balancer.choose()
             if target is None:
                 raise _no_instance(balancer)

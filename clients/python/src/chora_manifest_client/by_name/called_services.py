@@ -138,8 +138,6 @@ class CalledServices:
         # A server that was called with another ``Host`` may mean the whole service by that host.
         if origin == normalize_origin(link.target.scheme, link.target.authority):
             note_redirect(link, status)
-        if status == 202:
-            self._named(link.target.record["name"]).balancer.jobs.set((link.path, link.query), True)
         # No library follows a 202, so its location changes only if the program would repeat the base path.
         if status == 202 and not (target.prefix and location.startswith(target.prefix)):
             return location

@@ -15,11 +15,10 @@ from .outcomes import REDIRECTS, UNSEEN, UNSERVED, Outcome, is_rejection
 from .target import Target, normalize_origin
 
 #: - ``preferred``: the call has begun at the instance, and may leave it
-#: - ``spared``: the call has begun elsewhere, because the instance drains although it works
-#: - ``skipped``: the call has begun elsewhere, because the instance is paused or unhealthy
+#: - ``skipped``: the call has begun elsewhere, because the instance is paused and has failed the same request
 #: - ``failed``: the instance could not serve the call, which goes on elsewhere
 #: - ``final``: the instance's response is the result of the call, and the call never goes back to it
-_Stage = Literal["preferred", "spared", "skipped", "failed", "final"]
+_Stage = Literal["preferred", "skipped", "failed", "final"]
 
 
 class LinkedInstance:
@@ -36,16 +35,14 @@ class LinkedInstance:
         """Compares the breakers, because a change of an instance replaces its target."""
         return target.breaker is self.target.breaker
 
-    def choose_reader(self, balancer: Balancer, path: str, query: str) -> Target:
+    def choose_reader(self, balancer: Balancer, request: str) -> Target:
         """Returns the instance for the first attempt of a request that only reads. A substitute comes from ``balancer``."""
-        is_working = _works(self.target)
-        stays_in_use = not self.target.record.get("draining") or balancer.jobs.get((path, query))
-        if self._stage == "final" or (is_working and stays_in_use):
+        if self._stage == "final" or self.target.breaker.is_available() or not self.target.responses.has_failed_link(request):
             return self.target
         substitute = balancer.choose_another(lambda each: each.address == self.target.address)
-        if substitute is None or substitute.record.get("draining") or not _works(substitute):
+        if substitute is None or not _takes_calls(substitute):
             return self.target
-        self._stage = "spared" if is_working else "skipped"
+        self._stage = "skipped"
         return substitute
 
     def leaves_after(self, outcome: Outcome) -> bool:
@@ -65,9 +62,8 @@ class LinkedInstance:
             return False
         if outcome in UNSEEN or outcome in UNSERVED:
             return stage != "failed"
-        # An instance that lacks a result may redirect to another page, and the caller would take that page for the result.
         if outcome in REDIRECTS:
-            return stage == "spared" or self._is_target_of(location or "")
+            return self._is_target_of(location or "")
         return is_rejection(outcome)
 
     def _is_target_of(self, location: str) -> bool:
@@ -81,5 +77,5 @@ class LinkedInstance:
         return is_own and target.named_path_and_query(url.path or "/", url.query) is not None
 
 
-def _works(target: Target) -> bool:
-    return target.record["status"] != "unhealthy" and target.breaker.is_available()
+def _takes_calls(target: Target) -> bool:
+    return not target.record.get("draining") and target.record["status"] != "unhealthy" and target.breaker.is_available()

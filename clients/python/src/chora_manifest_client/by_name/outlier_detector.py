@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Dict, FrozenSet, Optional, Sequence
 
+from ..recent_map import RecentMap
 from .circuit_breaker import CircuitBreaker
 from .cusum import CusumTest, Evidence
 from .error_test import ErrorHistory, ErrorTest
@@ -22,6 +23,9 @@ _MAX_EARLY_ENDS = 3
 _MAX_DOUBTED_REDIRECTS = 10
 
 _FAILURES = UNSERVED.union(ERROR_STATUSES)
+
+#: The latest failed links of one registration are remembered: at most this many, and at least half as many.
+_MAX_FAILED_LINKS = 64
 
 
 class RecentResponses:
@@ -40,6 +44,15 @@ class RecentResponses:
         #: These two kinds of failure are also judged apart, so that a user's 429 does not hide a broken instance.
         self.of_server_errors, self.of_unserved = ErrorHistory(), Evidence()
         self._doubted_redirects = 0
+        self._failed_links: RecentMap[bool] = RecentMap(_MAX_FAILED_LINKS)
+
+    def note_link(self, request: str, outcome: Outcome) -> None:
+        """Notes the outcome of a request that a redirect or a link has led to this instance."""
+        if outcome in _FAILURES or self.has_failed_link(request):
+            self._failed_links.set(request, outcome in _FAILURES)
+
+    def has_failed_link(self, request: str) -> bool:
+        return bool(self._failed_links.get(request))
 
     def counts(self, outcome: Outcome, is_linked: bool) -> bool:
         """Returns whether an outcome says anything about the instance.
