@@ -21,6 +21,10 @@ export class ErrorHistory {
     return this.errors >= errorsOfOutlier;
   }
 
+  get hasOnlyErrors(): boolean {
+    return this.errors === windowSize;
+  }
+
   add(isError: boolean): void {
     this.#bits = ((this.#bits << 1) | Number(isError)) % 2 ** windowSize;
   }

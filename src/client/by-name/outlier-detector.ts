@@ -152,7 +152,9 @@ export class OutlierDetector {
     const isSuspectByServerErrors = outcome !== 429 && this.#serverErrorTest.note(ofServerErrors, outcome === 500);
     this.#errorTest.setWorking(ofErrors, hasNoErrors(responses));
     this.#serverErrorTest.setWorking(ofServerErrors, servesMostCalls(responses));
-    const standsOut = this.#errorTest.standsOut(ofErrors) || this.#serverErrorTest.standsOut(ofServerErrors);
+    // Siblings that give 429 may have no room for more calls, so only an instance that serves none is worth a pause.
+    const isBroken = ofServerErrors.hasOnlyErrors && this.#serverErrorTest.standsOut(ofServerErrors);
+    const standsOut = isBroken || this.#errorTest.standsOut(ofErrors);
     this.#outliers -= Number(responses.isOutlier);
     const hasRoom = 2 * (this.#outliers + 1) <= this.#siblings.size;
     responses.isOutlier = standsOut && hasRoom;

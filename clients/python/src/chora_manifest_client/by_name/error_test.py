@@ -23,6 +23,10 @@ class ErrorHistory:
     def has_mostly_errors(self) -> bool:
         return self.errors >= _ERRORS_OF_OUTLIER
 
+    @property
+    def has_only_errors(self) -> bool:
+        return self.errors == _WINDOW_SIZE
+
     def add(self, is_error: bool) -> None:
         self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)
         self.errors = bin(self._bits).count("1")

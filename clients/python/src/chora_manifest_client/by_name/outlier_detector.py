@@ -159,7 +159,9 @@ class OutlierDetector:
         is_suspect_by_server_errors = outcome != 429 and self._server_error_test.note(server_errors, outcome == 500)
         self._error_test.set_working(errors, not errors.errors)
         self._server_error_test.set_working(server_errors, _serves_most_calls(responses))
-        stands_out = self._error_test.stands_out(errors) or self._server_error_test.stands_out(server_errors)
+        # Siblings that give 429 may have no room for more calls, so only an instance that serves none is worth a pause.
+        is_broken = server_errors.has_only_errors and self._server_error_test.stands_out(server_errors)
+        stands_out = is_broken or self._error_test.stands_out(errors)
         self._outliers -= responses.is_outlier
         has_room = 2 * (self._outliers + 1) <= len(self._siblings)
         responses.is_outlier = stands_out and has_room
