@@ -4,7 +4,7 @@ import type { Logger } from 'pino';
 import type { IssuerState } from '../../shared/model/access/issuers.ts';
 import { hashOf } from '../api/access/secrets.ts';
 import type { JwtIssuer } from '../config/security/jwt-issuers.ts';
-import { ambiguousKeysOf, keySourceOf } from '../config/security/key-sources.ts';
+import { ambiguousKeysOf, type KeySource, keySourceOf, statedSourceOf } from '../config/security/key-sources.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 
 /** Gives each JWT rule its set of keys. Rules share a set if they get their keys in the same way. */
@@ -26,7 +26,7 @@ export class KeysOfRules {
         this.#setOf.get(sharing[0] ?? rule) ??
         new IssuerKeys(
           keySourceOf(rule, rules),
-          dataDir && copyIn(dataDir, nameOf(rule), isOnlySet ? issuer : null),
+          dataDir && copyIn(dataDir, statedSourceOf(rule, rules), isOnlySet ? issuer : null),
           isOnlySet ? logger : logger.child({ rule: index + 1 }),
           sharing.flatMap((each) => each['client-secret-file'] ?? []),
         );
@@ -68,9 +68,11 @@ export class KeysOfRules {
 /**
  * Returns the file for the copy of a set. It is named after the source, so that a rule whose `keys` were changed does not
  * start with its former keys.
+ * @param source the stated source, after which release 0.7.0 names the file too
  * @param formerName up to release 0.6.0, the file was named after the issuer. It is taken over if it can hold only this set.
  */
-function copyIn(dataDir: string, name: string, formerName: string | null): string {
+function copyIn(dataDir: string, source: KeySource, formerName: string | null): string {
+  const name = JSON.stringify(source);
   const fileOf = (text: string) => join(dataDir, `issuer-${hashOf(text).slice(0, 16)}.json`);
   try {
     if (formerName !== null) renameSync(fileOf(formerName), fileOf(name));

@@ -8,24 +8,32 @@ export interface KeySource {
   readonly 'token-file'?: string | undefined;
 }
 
-/**
- * A rule without `keys` shares the keys of the first rule of its issuer. `ca-file` and `token-file` are shared among rules
- * with the same keys. Beyond that, a CA stays with its server, and a token with its issuer.
- */
-export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySource {
+/** A rule without `keys` shares the keys of the first rule of its issuer. Rules with the same keys share `ca-file` and `token-file`. */
+export function statedSourceOf(rule: KeySource, rules: readonly KeySource[]): KeySource {
   const ofIssuer = rules.filter(({ issuer }) => issuer === rule.issuer);
   const keysOf = (each: KeySource) => each.keys ?? ofIssuer[0]?.keys;
   const first = ofIssuer.find((each) => keysOf(each) === keysOf(rule));
-  const originOf = (each: KeySource) => parseOrigin(keysOf(each) ?? each.issuer);
+  return {
+    issuer: rule.issuer,
+    keys: keysOf(rule),
+    'ca-file': rule['ca-file'] ?? first?.['ca-file'],
+    'token-file': rule['token-file'] ?? first?.['token-file'],
+  };
+}
+
+/** Completes the stated source from rules with other keys: a CA stays with its server, and a token with its issuer. */
+export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySource {
+  const stated = statedSourceOf(rule, rules);
+  const ofIssuer = rules.filter(({ issuer }) => issuer === rule.issuer);
+  const originOf = (each: KeySource) => parseOrigin(each.keys ?? ofIssuer[0]?.keys ?? each.issuer);
   const [atOrigin] = ofIssuer.filter((each) => originOf(each) !== undefined && originOf(each) === originOf(rule));
   // One server can have the keys of several clusters, so only a URL below the issuer's own gets the token of discovery.
   const isBelowIssuer = rule.keys?.startsWith(`${rule.issuer.replace(/\/$/, '')}/`);
   const discovering = isBelowIssuer && ofIssuer[0]?.keys === undefined ? ofIssuer[0] : undefined;
   return {
-    issuer: rule.issuer,
-    keys: keysOf(rule),
-    'ca-file': rule['ca-file'] ?? first?.['ca-file'] ?? atOrigin?.['ca-file'],
-    'token-file': rule['token-file'] ?? first?.['token-file'] ?? discovering?.['token-file'],
+    ...stated,
+    'ca-file': stated['ca-file'] ?? atOrigin?.['ca-file'],
+    'token-file': stated['token-file'] ?? discovering?.['token-file'],
   };
 }
 

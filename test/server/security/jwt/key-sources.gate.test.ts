@@ -172,6 +172,15 @@ describe('the copies in the data directory', () => {
     expect(await rightsOf(restarted, staging)).toBe('service_unavailable');
   });
 
+  test('of release 0.7.0 count for a rule that now also gets the token-file of another rule', async () => {
+    const [dataDir, down] = [dirname(saved('')), await served(() => 503)];
+    const source = { issuer: down, keys: `${down}/keys` };
+    const name = `issuer-${createHash('sha256').update(JSON.stringify(source)).digest('hex').slice(0, 16)}.json`;
+    writeFileSync(join(dataDir, name), JSON.stringify(setOf(staging)));
+    const rules = [ruleFor('a', { issuer: down, 'token-file': saved('secret') }), ruleFor('b', source)];
+    expect(await rightsOf(trusting(rules, dataDir), staging, { iss: down })).toEqual(['b']);
+  });
+
   test.each([
     ['one set', ['a'], ['a']],
     ['several sets', ['a', 'b'], 'service_unavailable'],
