@@ -28,9 +28,9 @@ import { type WriteParts, Writes } from './writes/writes.ts';
 
 /**
  * Acquiring a lock may exceed the quota by these shares, so that a program which fills the store stops no election. A program
- * can also fill the store with locks, so the sessions that a reserve of the sessions would admit get more.
+ * can also fill the store with locks, so each reserve of the sessions that would admit a session adds its own share.
  */
-const reserveForLocks = { any: 0.05, rare: 0.075, short: 0.1 } as const;
+const reserveForLocks = { any: 0.05, rare: 0.025, short: 0.05 } as const;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
@@ -125,7 +125,8 @@ export class LocalKeys implements KeyService {
     if (!position.has.sessionReserves) return reserveForLocks.any;
     const shares = sessionIdsIn(operations).map((id) => {
       const lease = sessions.find(id);
-      return reserveForLocks[(lease && sessions.reserves.forKeysOf(lease.session)) ?? 'any'];
+      const reserves = lease ? sessions.reserves.forKeysOf(lease.session) : [];
+      return reserves.reduce<number>((share, reserve) => share + reserveForLocks[reserve], reserveForLocks.any);
     });
     return shares.length > 0 ? Math.min(...shares) : reserveForLocks.any;
   }

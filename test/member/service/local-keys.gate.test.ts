@@ -150,11 +150,12 @@ test.each([
 });
 
 test.each([
-  [14, [false, false]],
-  [15, [true, true]],
+  { featureLevel: 14, ttlSeconds: 43_200, stored: 126, withoutTtl: false, short: false },
+  { featureLevel: 15, ttlSeconds: 43_200, stored: 126, withoutTtl: true, short: true },
+  { featureLevel: 15, ttlSeconds: 60, stored: 132, withoutTtl: false, short: true },
 ])(
-  'at level %i, elections get their keys after long sessions have filled the store with locks: %j',
-  async (featureLevel, expected) => {
+  'at level $featureLevel, a short session gets its key after sessions of $ttlSeconds s have filled the store with locks: $short',
+  async ({ featureLevel, ttlSeconds, stored, withoutTtl, short }) => {
     const { clock, cluster, other, write } = await started({ featureLevel, maxKeys: 120 });
     const terms = { name: '', node: 'a', creator: '', ttlText: '', lockDelayNs: 0, nodeChecks: [], checks: [] };
     const lockKey = async (id: string, lifeMs: number | null) => {
@@ -163,9 +164,9 @@ test.each([
       return write([{ ...set(id), verb: 'lock', session: id }]).then(Boolean, () => false);
     };
     let results = 0;
-    while (await lockKey(`result-${results}`, 86_400_000)) results++;
-    expect(results).toBe(126);
-    expect([await lockKey('without-ttl', null), await lockKey('short', 30_000)]).toEqual(expected);
+    while (await lockKey(`result-${results}`, 2_000 * ttlSeconds)) results++;
+    expect(results).toBe(stored);
+    expect([await lockKey('without-ttl', null), await lockKey('short', 30_000)]).toEqual([withoutTtl, short]);
   },
 );
 

@@ -4,7 +4,8 @@
  *
  * The reserve `short` is for a TTL of up to a minute, as Patroni, Vault and `consul lock` use. An election can also have a longer
  * TTL or none, but so can the sessions that have filled the quota. They differ in number, so the reserve `rare` is for a session
- * that has few similar ones. A session in a reserve takes nothing from the quota, so the reserves cause no refusal.
+ * that has few similar ones. A short session can use it too, because a busy program can fill `short` with results of a minute.
+ * A session in a reserve takes nothing from the quota, so the reserves cause no refusal.
  */
 
 import {
@@ -32,7 +33,7 @@ function kindOf({ creator, node, behavior, lifeMs }: SessionRequest): string {
 
 /** Counts what the sessions use of the reserves. It derives everything from the sessions, so snapshots do not store it. */
 export class SessionReserves {
-  /** The number of sessions of each kind, in the quota and in the reserve together. Short sessions are not counted. */
+  /** The number of sessions of each kind, in the quota and in the reserve together. */
   readonly #similar = new Map<string, number>();
   readonly #bytes: Record<SessionReserve, number> = { short: 0, rare: 0 };
   #sessions = 0;
@@ -43,13 +44,13 @@ export class SessionReserves {
 
   /** Returns the reserve that has room for a new session, or `null` if the session must be refused. */
   findRoom(request: SessionRequest): SessionReserve | null {
-    const reserve = this.#choose(request, 1);
-    return reserve && this.#bytes[reserve] + memoryOfSession(request) <= reserveBytes[reserve] ? reserve : null;
+    const bytes = memoryOfSession(request);
+    return this.#listUsable(request, 1).find((each) => this.#bytes[each] + bytes <= reserveBytes[each]) ?? null;
   }
 
-  /** Returns the reserve of the keys that the locks of an existing session may use, or `null` if they may use none. */
-  forKeysOf(session: Session): SessionReserve | null {
-    return this.#choose(session, 0);
+  /** Returns the reserves of the keys that the locks of an existing session may use. */
+  forKeysOf(session: Session): readonly SessionReserve[] {
+    return this.#listUsable(session, 0);
   }
 
   /** @param change is 1 when the session begins, and -1 when it ends */
@@ -58,15 +59,16 @@ export class SessionReserves {
       this.#sessions += change;
       this.#bytes[session.reserve] += change * memoryOfSession(session);
     }
-    if (isShort(session)) return;
     const kind = kindOf(session);
     const similar = (this.#similar.get(kind) ?? 0) + change;
     if (similar > 0) this.#similar.set(kind, similar);
     else this.#similar.delete(kind);
   }
 
-  #choose(session: SessionRequest, uncounted: number): SessionReserve | null {
-    if (isShort(session)) return 'short';
-    return (this.#similar.get(kindOf(session)) ?? 0) + uncounted <= maxSimilarSessions ? 'rare' : null;
+  #listUsable(session: SessionRequest, uncounted: number): SessionReserve[] {
+    const usable: SessionReserve[] = isShort(session) ? ['short'] : [];
+    const similar = (this.#similar.get(kindOf(session)) ?? 0) + uncounted;
+    if (similar <= maxSimilarSessions) usable.push('rare');
+    return usable;
   }
 }

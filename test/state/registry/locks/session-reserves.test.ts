@@ -52,6 +52,12 @@ test.each(Object.entries(floods))('every election gets a session after %s have f
   expect(create(flood)).toBe(false);
 });
 
+test('every election gets a session after results of a minute have filled the quota and the reserve for short sessions', () => {
+  const { create, fill } = start(levelFor.sessionReserves);
+  expect(fill({ ...withTtl(60), behavior: 'delete' })).toBeGreaterThan(3_000);
+  expect(Object.entries(elections).filter(([, terms]) => !create(terms))).toEqual([]);
+});
+
 test.runIf(isLongRun)('the reserves also come on top of the greatest number of sessions', () => {
   const { create, fill } = start(levelFor.sessionReserves);
   expect(fill(withTtl(86_400), 1e9)).toBe(maxSessions);
