@@ -18,7 +18,14 @@ import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run, type RunUpdate } from './run.ts';
 import { findLookalikes, refuseSecondId } from './second-id.ts';
-import { downSince, possibleReturnOf, predecessorsInUse, recordOf, removalsOf } from './succession.ts';
+import {
+  downSince,
+  listedPredecessorsOf,
+  possibleReturnOf,
+  predecessorsInUse,
+  recordOf,
+  removalsOf,
+} from './succession.ts';
 import { drainBesideSuspects, type PlainDrain } from './suspects.ts';
 import {
   assumingUp,
@@ -74,7 +81,7 @@ export class InstanceTarget implements RestartTarget {
   readonly #process: FollowedProcess;
   readonly #purpose: Purpose;
   #state: InstanceState = { phase: 'waiting', claim: 'nothing' };
-  /** Whether a killed process had left ids in use at the latest turn. */
+  /** Whether a killed process had left ids at the latest turn. */
   #hadPredecessors = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {
@@ -148,7 +155,7 @@ export class InstanceTarget implements RestartTarget {
       if (own) throw error;
       this.#guardUnregistered(found);
     }
-    this.#hadPredecessors = !request.force && predecessorsInUse(own, instances).length > 0;
+    this.#hadPredecessors = !request.force && listedPredecessorsOf(own, instances).length > 0;
     const proof = await Proof.before(this.#latest, instances, node, this.#restart);
     const turn = { claim: this.#state.claim, proof, idsBefore: new Set(instances.map(({ id }) => id)) };
     this.#state =

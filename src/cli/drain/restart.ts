@@ -104,9 +104,10 @@ async function leaveUse(steps: Restart): Promise<void> {
     stopped?.throwIfAborted();
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
-    await outwaitEarlierIds(steps);
-    report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
-    await sleep(facilities, noticeMs, stopped);
+    const hasWaited = await outwaitEarlierIds(steps);
+    await letClientsNotice(steps);
+    // A process that was still starting may have begun to pass the checks of its earlier ids meanwhile.
+    if (!hasWaited && (await outwaitEarlierIds(steps))) await letClientsNotice(steps);
     const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);
     if (loss === null) return stopped?.throwIfAborted();
     if (loss !== lacksEvidence && facilities.monotonicMs() >= endMs)
@@ -115,16 +116,26 @@ async function leaveUse(steps: Restart): Promise<void> {
   }
 }
 
-/** A killed process stays listed until its heartbeats are overdue, and its ids bring traffic to its successor. */
-async function outwaitEarlierIds(steps: Restart): Promise<void> {
+async function letClientsNotice({ target, facilities, report, stopped }: Restart): Promise<void> {
+  report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
+  await sleep(facilities, noticeMs, stopped);
+}
+
+/**
+ * A killed process stays listed until its heartbeats are overdue, and its ids bring traffic to its successor.
+ * @returns whether there was such an id
+ */
+async function outwaitEarlierIds(steps: Restart): Promise<boolean> {
   const { target, facilities, report, stopped } = steps;
   const limitMs = returnLimitMsOf(steps);
   const endMs = facilities.monotonicMs() + limitMs;
   const cause = new WaitingCause(report);
+  let wasInUse = false;
   do {
     try {
       const label = await target.idInUse?.();
-      if (label === undefined) return;
+      if (label === undefined) return wasInUse;
+      wasInUse = true;
       cause.note(`${label} has been silent since ${target.label} took its address, but still gets traffic`);
     } catch (error) {
       if (!isTemporary(error)) throw error;
@@ -135,6 +146,7 @@ async function outwaitEarlierIds(steps: Restart): Promise<void> {
     target.run.expectEndIn(noticeMs + limitMs);
   } while (facilities.monotonicMs() < endMs);
   report(`warning: an earlier id at the address of ${target.label} may still get traffic during the restart`);
+  return true;
 }
 
 /** Waits for the evidence that a guard still lacks, so that a script that restarts one by one needs no `--wait`. */

@@ -1,7 +1,7 @@
 /** A process can return from a restart with a new id. It is recognised by its address. */
 
 import type { PastChange } from '../../shared/model/history.ts';
-import { needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
+import { isProbed, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { machineOf, sharesAddress, siteOf } from '../../shared/replicated/drains/addresses.ts';
 import { isGuarded } from '../../shared/replicated/drains/guard.ts';
 import { otherIdsOf } from '../../shared/replicated/drains/processes.ts';
@@ -39,16 +39,33 @@ export function successorOf(former: InstanceRecord, instances: readonly Instance
   );
 }
 
-/** Returns the ids that a killed process has left at the address of an instance that is up, and that still get traffic. */
+/** Returns the ids that a killed process has left at the address of an instance, and whose heartbeats are not overdue yet. */
+export function listedPredecessorsOf(
+  own: InstanceRecord | undefined,
+  instances: readonly InstanceRecord[],
+): InstanceRecord[] {
+  if (!own) return [];
+  const replaced = serversOf(instances.filter((each) => isAtSiteOf(own, each))).flatMap((server) =>
+    server.isSuspected ? server.instances : [],
+  );
+  return replaced.some(({ id }) => id === own.id) ? [] : replaced.filter(canGetTraffic);
+}
+
+/** A failed probe passes again as soon as the successor listens, but overdue heartbeats are final for a killed process. */
+function canGetTraffic(record: InstanceRecord): boolean {
+  const { draining, checks = [] } = record;
+  const failing = checks.filter(({ status }) => status !== 'passing');
+  return isGuarded(record) || (!draining && failing.length > 0 && failing.every(isProbed));
+}
+
+/** Returns the predecessors that bring traffic to an instance, or will do so after their next probe. */
 export function predecessorsInUse(
   own: InstanceRecord | undefined,
   instances: readonly InstanceRecord[],
 ): InstanceRecord[] {
-  if (own?.status !== 'up') return [];
-  const replaced = serversOf(instances.filter((each) => isAtSiteOf(own, each))).flatMap((server) =>
-    server.isSuspected ? server.instances : [],
-  );
-  return replaced.some(({ id }) => id === own.id) ? [] : replaced.filter(isGuarded);
+  const predecessors = listedPredecessorsOf(own, instances);
+  // While nothing is up at the address, a repair need not wait.
+  return [own, ...predecessors].some((each) => each?.status === 'up') ? predecessors : [];
 }
 
 export function newestOf(instances: readonly InstanceRecord[]): InstanceRecord | undefined {

@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { noticeMs } from '../../../src/cli/drain/restart.ts';
+import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
 
 let registry: ScriptedRegistry;
@@ -49,6 +50,34 @@ it.each([
   expect(await commandsAfter(run, noticeMs - 100)).toBe(0);
   expect(await commandsAfter(run, 1_000)).toBe(1);
   expect(registry.draining).toEqual(['new']);
+});
+
+/** Returns the state of an instance that has a probe and heartbeats. */
+function checked(http: CheckRecord['status'], ttl: CheckRecord['status'] = 'passing') {
+  const checks = Object.entries({ http, ttl }).map(
+    ([type, status]) => ({ id: type, type, status, interval: 1, timeout: 1, output: '' }) as CheckRecord,
+  );
+  return { status: http === 'passing' && ttl === 'passing' ? 'up' : 'unhealthy', checks } as const;
+}
+
+it.each([
+  ['the old id has failed only its probe', 'passing', 'critical'],
+  ['only the old id has passed its probe', 'critical', 'passing'],
+  ['the new process begins to listen during the notice', 'critical', 'critical'],
+] as const)('a restart waits for the overdue heartbeats of the old id if %s', async (_, ofNew, ofOld) => {
+  registry.change('new', checked(ofNew));
+  registry.change('old', checked(ofOld));
+  const run = registry.start({ id: 'new' });
+  await registry.time.pass(2_000);
+  for (const id of ['old', 'new']) registry.change(id, checked('passing'));
+  expect(await commandsAfter(run, 20_000)).toBe(0);
+  registry.change('old', checked('passing', 'critical'));
+  expect(await commandsAfter(run, noticeMs + 1_000)).toBe(1);
+});
+
+it('the repair of a process that never listens does not wait for the old id', async () => {
+  for (const id of ['old', 'new']) registry.change(id, checked('critical'));
+  expect(await commandsAfter(registry.start({ id: 'new' }), noticeMs + 100)).toBe(1);
 });
 
 it('a restart does not wait for ever for an old id that never fails', async () => {

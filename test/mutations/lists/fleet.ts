@@ -250,8 +250,8 @@ export const fleetMutations: readonly Mutation[] = [
     problem: null,
     title: 'A restart stops a server whose dead ids still bring it traffic',
     file: 'src/cli/drain/restart.ts',
-    search: 'await outwaitEarlierIds(steps);',
-    replacement: '',
+    search: 'await target.idInUse?.()',
+    replacement: 'undefined',
     caughtBy: [{ ...stories, named: 'restart-beside-dead-ids' }],
   },
   {
