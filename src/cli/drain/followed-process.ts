@@ -47,6 +47,8 @@ export class FollowedProcess {
   #site: Site = 'maybe-shared';
   /** The greatest lease among the server's workers at its drain. A worker with a greater lease has started since. */
   #lastOldLeaseId: number | undefined;
+  /** The most workers that have started since the drain and were listed at one time. */
+  #mostNewWorkers = 0;
   #drainsAlone = false;
   /** The ids that were listed at the drain. It is absent before the drain, and if the drain has left a lookalike in use. */
   #oldIds: ReadonlySet<string> | undefined;
@@ -194,9 +196,21 @@ export class FollowedProcess {
     const living = workers.filter(({ status }) => status !== 'unhealthy');
     const lastOld = this.#lastOldLeaseId;
     if (lastOld === undefined && living.some(({ id }) => id === former?.id)) return;
+    if (lastOld !== undefined && this.#onlyRecycles(workers.filter(({ lease_id }) => lease_id > lastOld))) return;
     const worker = newestOf(living.filter(({ lease_id }) => lease_id > (lastOld ?? 0)));
     if (!worker) return;
     this.#latest = worker;
     this.#key = { name: worker.name, id: worker.id };
+  }
+
+  /**
+   * Whether the followed worker keeps running while the server replaces others in order. The proof must not begin again with
+   * each of those. A killed worker stays listed, so a crash loop raises the number of workers until one is unhealthy.
+   */
+  #onlyRecycles(newWorkers: readonly InstanceRecord[]): boolean {
+    const hasGrown = newWorkers.length > this.#mostNewWorkers;
+    if (hasGrown) this.#mostNewWorkers = newWorkers.length;
+    const isFollowed = newWorkers.some(({ id }) => id === this.#key.id);
+    return isFollowed && !hasGrown && newWorkers.every(({ status }) => status !== 'unhealthy');
   }
 }

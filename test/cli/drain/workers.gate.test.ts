@@ -74,6 +74,22 @@ it.each([
   expect(await draining()).toEqual([]);
 });
 
+it.each([
+  ['survives the orderly replacement', true, null],
+  ['begins again after the crash', false, 'shop/a5 has yet to send new heartbeats'],
+])('the proof of a restart %s of another worker', async (_title, deregisters, obstacle) => {
+  const target = targetOf('a1');
+  await target.drain();
+  for (const id of ['a1', 'a2']) await stop(id);
+  for (const id of ['a3', 'a4']) await start(id, 1, 'a');
+  expect(await target.obstacle()).toBe('shop/a4 has yet to send new heartbeats');
+  if (deregisters) await stop('a3');
+  await start('a5', 1, 'a');
+  await beat('a4');
+  expect(await target.obstacle()).toBe(obstacle);
+  await target.finish();
+});
+
 it('the id of a worker that has left still names its server, even for the undo', async () => {
   await stop('a2');
   const target = targetOf('a2');
