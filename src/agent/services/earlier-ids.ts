@@ -67,10 +67,23 @@ export async function registerService(
   await host.change(caller, service.id, (before) => {
     const earlier = findEarlier(before).filter(({ id }) => allowed.has(id) || host.access.isOwner(caller, id));
     const rest = earlier.reduce((inventory, { id }) => inventory.withoutService(id), before);
-    const next = withRoomFor(rest, service).withService(given, keepsChecks);
+    const next = withRoomFor(rest, service).withService(
+      { ...given, service: withSignOfLife(rest, service, host.node.address) },
+      keepsChecks,
+    );
     const maintenance = earlier.at(-1)?.maintenance;
     return typeof maintenance === 'string' ? next.withMaintenance(service.id, maintenance) : next;
   });
+}
+
+/** Nobody registers an earlier id again. So a program that does so beside a newer id shows that they are two processes. */
+function withSignOfLife(inventory: Inventory, arriving: OwnedService, nodeAddress: string): OwnedService {
+  const listed = inventory.service(arriving.id);
+  if (!listed) return arriving;
+  const isAtPlace = (each: OwnedService): boolean =>
+    each.port === arriving.port && placeOf(each, nodeAddress) === placeOf(arriving, nodeAddress);
+  const runsBeside = listed.runsBesideNewerId || inventory.record.services.findLast(isAtPlace) !== listed;
+  return runsBeside && isAtPlace(listed) ? { ...arriving, runsBesideNewerId: true } : arriving;
 }
 
 async function mayRemove(host: Host, caller: string | undefined, id: string): Promise<boolean> {

@@ -17,7 +17,7 @@ import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run, type RunUpdate } from './run.ts';
-import { findLookalikes, refuseSecondId } from './second-id.ts';
+import { describeIdInUse, findLookalikes, refuseSecondId } from './second-id.ts';
 import {
   downSince,
   listedPredecessorsOf,
@@ -192,6 +192,7 @@ export class InstanceTarget implements RestartTarget {
     this.#process.noteDrain(drained);
     // For a drained id, only the write has shown that no successor has replaced it.
     if (this.#latest) refuseSecondId(this.#latest, drained, request);
+    if (this.#latest) this.#minimumGaps = [...this.#minimumGaps, ...describeIdInUse(this.#latest, drained)];
     return revision;
   }
 

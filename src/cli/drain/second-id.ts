@@ -4,14 +4,13 @@ import { formatList } from '../../shared/base/text/formats.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { maxNamedInstances } from '../../shared/replicated/drains/guard.ts';
-import { otherIdsOf } from '../../shared/replicated/drains/processes.ts';
+import { ownTargetsOf } from '../../shared/replicated/drains/processes.ts';
 import { apartFrom, serverOf } from '../../shared/replicated/drains/servers.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
-import { checkTargetsKey } from '../../shared/replicated/nodes/hosted-checks.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { sendsOwnHeartbeats } from './evidence.ts';
-import { isAtSiteOf } from './succession.ts';
+import { isAtSiteOf, newestOf } from './succession.ts';
 import type { DrainRequest } from './target.ts';
 
 const labelOf = ({ name, id }: InstanceRecord): string => `${name}/${id}`;
@@ -38,7 +37,7 @@ function mayHaveOtherIds(record: InstanceRecord): boolean {
 
 const targetsOf = ({ checks = [], metadata }: InstanceRecord): string =>
   JSON.stringify([
-    metadata[checkTargetsKey],
+    ownTargetsOf({ metadata }),
     ...new Set(
       checks
         .filter(isProbed)
@@ -72,9 +71,22 @@ function findSecondId(own: InstanceRecord, instances: readonly InstanceRecord[])
 const secondIdText = (own: InstanceRecord, other: InstanceRecord): string =>
   `${labelOf(other)} has the same address as ${labelOf(own)} and is not drained`;
 
+function findLookalikeInUse(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord | undefined {
+  return newestOf(findLookalikes(own, instances).filter(({ draining }) => !draining));
+}
+
+/** Returns a warning if the drain of a restart has left an id in use that may belong to the same process. */
+export function describeIdInUse(own: InstanceRecord, instances: readonly InstanceRecord[]): readonly string[] {
+  const other = findLookalikeInUse(own, instances);
+  if (!other) return [];
+  return [
+    `${secondIdText(own, other)}. If both ids are one process, it keeps its traffic and counts twice. Then give the host agent one_id_per_address`,
+  ];
+}
+
 /** Returns the warning for a plain drain that has left a second id in use or covers further ids, and otherwise `null`. */
 export function secondIdWarningOf(own: InstanceRecord, instances: readonly InstanceRecord[]): string | null {
-  const other = findSecondId(own, instances) ?? otherIdsOf(own, instances).find(({ draining }) => !draining);
+  const other = findSecondId(own, instances) ?? findLookalikeInUse(own, instances);
   return other
     ? `${secondIdText(own, other)}. If both ids are one process, drain that id too`
     : describeSharedDrain(own, instances);

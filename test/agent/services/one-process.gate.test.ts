@@ -47,8 +47,25 @@ test('a maintenance covers the earlier id, although the agent keeps sending that
   expect(await passingIds(host, 'orders')).toEqual(['other']);
   await host.put('service/maintenance/current?enable=false');
   expect(await passingIds(host, 'orders')).toEqual(['current', 'earlier', 'other']);
-  const writes = host.sent.filter(({ path }) => path === hostedPath);
-  expect(writes.filter(({ body }) => 'check_targets' in Object(body))).toEqual([]);
+  const writes = host.sent.filter(({ path }) => path === hostedPath).map(({ body }) => Object(body));
+  const marked = writes.filter((body) => 'check_targets' in body).map(({ service }) => service.ID);
+  expect(new Set(marked)).toEqual(new Set(['current']));
+});
+
+test('an id that registers again beside a newer one is another process, also after a restart of the agent', async () => {
+  const host = await hostWith('twins', {});
+  for (const ID of ['one', 'two', 'one', 'two']) await host.put('service/register', { Name: 'twins', ID, Port: 80 });
+  await host.restart();
+  await host.settle();
+  await host.put('service/maintenance/two?enable=true');
+  expect(await passingIds(host, 'twins')).toEqual(['one']);
+});
+
+test('the newest id stays with the earlier ones when it registers again', async () => {
+  const host = await hostWith('repeating', {});
+  for (const ID of ['one', 'two', 'two']) await host.put('service/register', { Name: 'repeating', ID, Port: 80 });
+  await host.put('service/maintenance/two?enable=true');
+  expect(await passingIds(host, 'repeating')).toEqual([]);
 });
 
 const probing = (HTTP: string, more = {}) => ({ Check: { HTTP, Interval: '10s', Status: 'passing', ...more } });

@@ -49,9 +49,9 @@ export interface HostedInstance {
   /** The member adds the check `serfHealth`. */
   readonly checks: readonly HostedCheck[];
   /**
-   * A hash of the targets of the service's checks, which the members do not see otherwise. The agent sends it only if its
-   * instances of this service at this address are different processes, as behind a proxy. For a service from a file or a
-   * container, it is a hash of the id.
+   * A hash of the targets of the service's checks, which the members do not see otherwise. The agent sends it if its
+   * instances of this service at this address are different processes, as behind a proxy. For a service that is certainly no
+   * earlier id, it is a hash of the id. Otherwise, a further id has `sameTargets` or `replacingTargets`.
    */
   readonly check_targets?: string | undefined;
   /**

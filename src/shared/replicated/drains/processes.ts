@@ -7,9 +7,9 @@
 import { type Check, isProbed } from '../checks/checks.ts';
 import { consulNameOf } from '../consul/spellings.ts';
 import { unpackRegistration } from '../instance-header.ts';
-import { checkTargetsKey, ttlCheckTimeout } from '../nodes/hosted-checks.ts';
+import { checkTargetsKey, replacingTargets, sameTargets, ttlCheckTimeout } from '../nodes/hosted-checks.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
-import { isDefaultCheck } from '../nodes/service-defaults.ts';
+import { isDefaultCheck, keysFromDefaults } from '../nodes/service-defaults.ts';
 import type { InstanceRecord, Registration } from '../records.ts';
 import { addressOf, siteOf } from './addresses.ts';
 import { type Listed, locatedOf, serverOf } from './servers.ts';
@@ -28,7 +28,34 @@ export function processOf(instance: Described): string | undefined {
   const isRecord = 'lease_id' in instance;
   const evidence = isRecord ? evidenceInRecord(instance) : evidenceInRegistration(instance);
   const site = evidence && siteOf(instance);
-  return site ? JSON.stringify([isRecord ? instance.consul_name : consulNameOf(instance), site, evidence]) : undefined;
+  if (!site) return undefined;
+  return JSON.stringify([isRecord ? instance.consul_name : consulNameOf(instance), site, evidence, labelsOf(instance)]);
+}
+
+/** These keys of the metadata describe a release or are Manifest's own, so they can differ between the ids of one process. */
+const keysOfRelease = /^(version|min_up|dependencies|environment|tags|manifest_.*)$/;
+
+/** Returns the tags and the `Meta`, by which a caller or a proxy can choose between processes at one address. */
+function labelsOf({ metadata }: Described): unknown {
+  const defaults = keysFromDefaults({ metadata });
+  const keys = Object.keys(metadata).filter((key) => !keysOfRelease.test(key) && !defaults.includes(key));
+  const tags = (metadata.tags ?? []).filter((tag) => !tag.startsWith('version='));
+  return [tags.sort(), keys.sort().map((key) => [key, metadata[key]])];
+}
+
+/** Returns the hash by which a host agent has told an id from others at its address, if there is one. */
+export function ownTargetsOf({ metadata }: Pick<Described, 'metadata'>): unknown {
+  const targets = metadata[checkTargetsKey];
+  return targets === sameTargets || targets === replacingTargets ? undefined : targets;
+}
+
+/**
+ * Whether somebody has compared the checks of this id with those of the others. Ids with the same `processOf` are one process
+ * only if that is true for one of them, because the members do not see a host agent's targets, and older agents do not compare.
+ */
+export function isCompared(instance: Described): boolean {
+  const isHosted = 'lease_id' in instance || instance.compat?.consul.hosted !== undefined;
+  return !isHosted || instance.metadata[checkTargetsKey] !== undefined;
 }
 
 /** Returns the target of a check with its header `Host`, by which a proxy can choose between processes. */
@@ -45,7 +72,7 @@ function evidenceInRegistration({ compat, checks = [], metadata }: Registration)
     return checks.every(isProbed) ? [node, [...new Set(checks.map(describeTarget))].sort()] : undefined;
   // The program or its container engine renews a TTL check, which so belongs to one process.
   const hasOwnHeartbeats = compat.consul.checks.some(({ kind, ofNode }) => kind === 'ttl' && !ofNode);
-  return hasOwnHeartbeats ? undefined : [node, metadata[checkTargetsKey]];
+  return hasOwnHeartbeats ? undefined : [node, ownTargetsOf({ metadata })];
 }
 
 /** A record names only the node of a host agent. It hides the kinds of the agent's checks, but a TTL check has a fixed timeout. */
@@ -55,13 +82,14 @@ function evidenceInRecord(record: InstanceRecord): Evidence | undefined {
   const mayHaveTtlCheck = reported.some(
     (check) => check.timeout === ttlCheckTimeout && !check.of_node && !isDefaultCheck(check),
   );
-  return node === undefined || mayHaveTtlCheck ? undefined : [node, record.metadata[checkTargetsKey]];
+  return node === undefined || mayHaveTtlCheck ? undefined : [node, ownTargetsOf(record)];
 }
 
 /** Returns the other listed ids that certainly belong to the process of `own`, which need not be listed. */
 export function otherIdsOf(own: InstanceRecord, listed: readonly InstanceRecord[]): InstanceRecord[] {
   const process = processOf(own);
-  return process === undefined ? [] : listed.filter((each) => each.id !== own.id && processOf(each) === process);
+  const others = listed.filter((each) => process && each.id !== own.id && processOf(each) === process);
+  return [own, ...others].some(isCompared) ? others : [];
 }
 
 const isPermanent = (listed: Listed): boolean =>
@@ -75,7 +103,7 @@ export function findRepeatedProcesses<Each extends Listed>(instances: readonly E
   // Every instance from Consul's API is permanent.
   const candidates = instances.filter(isPermanent);
   return findEqual(candidates, (each) => addressOf(locatedOf(each))).flatMap((atAddress) =>
-    findEqual(atAddress, (each) => processOf(describe(each))),
+    findEqual(atAddress, (each) => processOf(describe(each))).filter((ids) => ids.map(describe).some(isCompared)),
   );
 }
 

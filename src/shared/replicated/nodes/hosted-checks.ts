@@ -6,6 +6,12 @@ export const maxHostedChecks = 31;
 /** The key of the metadata under which the members store `HostedInstance.check_targets`. */
 export const checkTargetsKey = 'manifest_check_targets';
 
+/** The agent sends this text instead of a hash if it has compared an id with the others at its address, and none differs. */
+export const sameTargets = 'same';
+
+/** Works like `sameTargets`, for an id that replaces the earlier ones because of `one_id_per_address`. */
+export const replacingTargets = 'replacing';
+
 /** A TTL check makes no probe that could take time, so the agent sends this timeout in seconds for it. */
 export const ttlCheckTimeout = 1;
 

@@ -24,7 +24,10 @@ import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
 import { heldBy, type Now, shortfallFor } from './turns.ts';
 
-type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance'>;
+type Stored = Pick<
+  InstanceDrains,
+  'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance' | 'idsOfPlainDrain'
+>;
 
 /** The services that the caller may change, each with the environments to which the caller is limited. */
 type Limits = ReadonlyMap<string, readonly string[] | undefined>;
@@ -61,9 +64,10 @@ export class Drains {
     return this.#writeAll(command, ids, reasonFor(command, shortfall));
   }
 
-  #idsReachedBy({ name, id, draining, holder }: SetMaintenanceCommand): string[] {
+  #idsReachedBy({ name, id, draining, holder, restart }: SetMaintenanceCommand): string[] {
     if (draining === undefined) return [id];
-    return holder ? this.#stored.idsOfMaintenance(name, id) : this.#stored.idsOfServer(name, id);
+    if (holder) return this.#stored.idsOfMaintenance(name, id);
+    return restart ? this.#stored.idsOfServer(name, id) : this.#stored.idsOfPlainDrain(name, id, draining);
   }
 
   /** Gives the drain of a command to all workers of a server. Only the named instance gets the weight. */

@@ -32,7 +32,11 @@ import {
   drainForNewId,
   findOtherIds,
   hasJoinedRun,
+  isEarlierId,
+  isHeldBy,
+  isNamed,
   isOlder,
+  isSetAside,
   resumesMaintenance,
   withoutCopiedDrains,
   withoutSharedMaintenance,
@@ -97,13 +101,13 @@ export class InstanceDrains {
     const before = isUndo ? withoutSharedMaintenance(previous.maintenance) : previous.maintenance;
     const { stored: after, isChanged: differs } = this.#after(command, before, scope);
     const isChanged = differs || before !== previous.maintenance;
-    const isNamed = isOfOperator && command.draining && this.#sharesDrain(previous.registration);
-    const next = isNamed && after ? storedMaintenance({ ...after, isNamed }) : after;
+    const namesAll = isOfOperator && command.draining && this.#sharesDrain(previous);
+    const next = namesAll && after ? storedMaintenance({ ...after, isNamed: true }) : after;
     const stored = command.run?.step === 'renew' ? next : this.#withServer(previous, this.#withSharing(previous, next));
     const { draining, weight } = stored ?? inService;
     if (isChanged) this.#store(previous, stored);
     // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
-    else if (command.run || isNamed) this.#catalog.replace(previous, { ...previous, maintenance: stored });
+    else if (command.run || namesAll) this.#catalog.replace(previous, { ...previous, maintenance: stored });
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
   }
 
@@ -129,8 +133,8 @@ export class InstanceDrains {
     const site = siteOfHeader(instance);
     const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.headers() ?? [])];
     const atSite = listed.filter((each) => siteOfHeader(each) === site).map(instanceOf);
-    const process = this.#processOf(instance.registration);
-    const apart = process ? atSite.filter(({ registration }) => processOf(registration) !== process) : atSite;
+    const ofProcess = this.#host.has.processes ? findOtherIds(this.#catalog, instance.registration) : [];
+    const apart = atSite.filter(({ leaseId }) => !ofProcess.some((each) => each.leaseId === leaseId));
     const others = this.#isWorker(instance.registration) ? apartFrom(instance, atSite) : apart;
     return hasPeerAtAddress(instance, others) ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
   }
@@ -152,13 +156,17 @@ export class InstanceDrains {
     return this.#host.has.processes ? processOf(registration) : undefined;
   }
 
+  /** Omits the ids that a successor has replaced. */
   #otherIdsOf(own: Registration): Instance[] {
-    return this.#host.has.processes ? findOtherIds(this.#catalog, own) : [];
+    const ids = this.#host.has.processes ? findOtherIds(this.#catalog, own) : [];
+    return ids.filter((each) => !isHeldBy(each, 'successor'));
   }
 
   /** The only id of a process can share its drain too, with an id that registers later. */
-  #sharesDrain(own: Registration): boolean {
-    return this.#isWorker(own) || this.#processOf(own) !== undefined;
+  #sharesDrain(instance: Instance): boolean {
+    const own = instance.registration;
+    if (this.#isWorker(own)) return true;
+    return this.#processOf(own) !== undefined && !isEarlierId(instance, this.#otherIdsOf(own));
   }
 
   /** Returns the listed instances that share the drain of `own`. An instance has either other workers or other ids. */
@@ -199,6 +207,19 @@ export class InstanceDrains {
     const newer = named ? this.#otherIdsOf(named.registration).filter((each) => isOlder(named, each)) : [];
     const spared = new Set(newer.map(({ registration }) => registration.id));
     return this.idsOfServer(name, id).filter((each) => !spared.has(each));
+  }
+
+  /**
+   * Returns the ids that an operator's drain of `id` reaches, or its undo. The drain of an earlier id is a way to get rid of
+   * that id, so it spares the running process, and outlasts the drains of that process.
+   */
+  idsOfPlainDrain(name: string, id: string, begins: boolean): string[] {
+    const named = this.#catalog.find(name, id);
+    if (!named) return this.idsOfServer(name, id);
+    const others = this.#otherIdsOf(named.registration);
+    if (begins && isEarlierId(named, others)) return [id];
+    const setAside = others.filter((each) => isSetAside(each, named, [named, ...others]));
+    return this.idsOfServer(name, id).filter((each) => !setAside.some(({ registration }) => registration.id === each));
   }
 
   #after(
@@ -326,10 +347,13 @@ export class InstanceDrains {
     return own?.draining ? own : this.#asIdOfProcess(registration, own);
   }
 
-  /** A new id of a drained process drains too. This searches the service only if there is any drain. */
+  /** A new id of a restarting process drains too. This searches the service only if there is any drain. */
   #asIdOfProcess(registration: Registration, own: Instance['maintenance']): Instance['maintenance'] {
     if (!registration.compat || !this.#catalog.service(registration.name)?.draining) return own;
-    const drain = drainForNewId(own, this.#otherIdsOf(registration));
+    const others = this.#otherIdsOf(registration);
+    const drain = drainForNewId(registration, own, others);
+    // The process is back in use, so a plain drain now stands only for the earlier ids.
+    if (!drain?.draining && !own?.draining) for (const each of others.filter(isNamed)) this.#setNamed(each, undefined);
     if (drain?.run) this.#forgetRemoved(registration.name, drain.run);
     return withDrain(own, drain && { ...drain, run: drain.run ?? own?.run });
   }
@@ -394,7 +418,8 @@ export class InstanceDrains {
    * Those that have fallen silent together with it keep the drain, as one process would until it returns. So does an id for
    * which a host agent has removed the named one.
    */
-  #endNamedDrain({ registration, maintenance }: Instance, cause: Tombstone['cause'], reason?: string): void {
+  #endNamedDrain(removed: Instance, cause: Tombstone['cause'], reason?: string): void {
+    const { registration, maintenance } = removed;
     if (!maintenance?.isNamed) return;
     const workers = this.#beside(registration);
     if (workers.some((each) => each.maintenance?.isNamed)) return;
@@ -403,15 +428,17 @@ export class InstanceDrains {
       holdersOf(drainAfterRemoval(maintenance)).includes('operator') ||
       (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) ||
       (isProcess && readReason(reason)?.kind === 'replaced-by-new-id');
-    const sharing = workers.filter((each) => holdersOf(each.maintenance).includes('operator'));
+    const hasOwnDrain = (each: Instance): boolean => isProcess && isSetAside(each, removed, [removed, ...workers]);
+    const sharing = workers.filter((each) => isHeldBy(each, 'operator') && !hasOwnDrain(each));
     if (!lasts) for (const each of sharing) this.#store(each, without(each.maintenance, 'operator'));
-    else if (isProcess) this.#markAsNamed(sharing.at(-1));
+    else if (isProcess) this.#setNamed(sharing.at(-1), true);
   }
 
   /** No read shows the mark, so this takes no revision. */
-  #markAsNamed(heir: Instance | undefined): void {
-    if (!heir?.maintenance) return;
-    this.#catalog.replace(heir, { ...heir, maintenance: storedMaintenance({ ...heir.maintenance, isNamed: true }) });
+  #setNamed(instance: Instance | undefined, mark: true | undefined): void {
+    if (!instance?.maintenance) return;
+    const maintenance = storedMaintenance({ ...instance.maintenance, isNamed: mark });
+    this.#catalog.replace(instance, { ...instance, maintenance });
   }
 
   /** Ends the drains that wait for a sign of life. */

@@ -2,9 +2,10 @@
 
 import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
 import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
-import { processOf } from '../../../shared/replicated/drains/processes.ts';
+import { isCompared, processOf } from '../../../shared/replicated/drains/processes.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { type DrainHolder, holdersOf, inService } from '../../../shared/replicated/maintenance.ts';
+import { checkTargetsKey, replacingTargets } from '../../../shared/replicated/nodes/hosted-checks.ts';
 import { isSilence } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
@@ -13,23 +14,42 @@ import { heldOnlyBy, without } from './holders.ts';
 
 const sharedMaintenanceNote = 'another id of this process is in maintenance';
 
-const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean => holdersOf(maintenance).includes(holder);
+export const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean =>
+  holdersOf(maintenance).includes(holder);
 
-const isNamed = ({ maintenance }: Instance): boolean => maintenance?.isNamed === true;
+export const isNamed = ({ maintenance }: Instance): boolean => maintenance?.isNamed === true;
+
+const beginOf = ({ maintenance }: Instance): number => maintenance?.drainedAtMs ?? 0;
 
 /** Whether `one` was first registered before `other`. A later registration of the same id keeps that time. */
 export function isOlder(one: Instance, other: Instance): boolean {
   return (one.registeredAtMs - other.registeredAtMs || one.leaseId - other.leaseId) < 0;
 }
 
-/** Returns the listed instances of the process of `own`, without the id of `own` and the ids that a successor has replaced. */
+/** Returns the listed instances of the process of `own`, without the id of `own`. */
 export function findOtherIds(catalog: ReadonlyCatalog, own: Registration): Instance[] {
   const [process, node] = [processOf(own), owningNodeOf(own)];
   if (process === undefined) return [];
-  return [...(catalog.service(own.name)?.headers() ?? [])]
+  const others = [...(catalog.service(own.name)?.headers() ?? [])]
     .filter(({ registration }) => registration.owningNode === node && registration.id !== own.id)
     .map(instanceOf)
-    .filter((each) => processOf(each.registration) === process && !isHeldBy(each, 'successor'));
+    .filter((each) => processOf(each.registration) === process);
+  return isCompared(own) || others.some(({ registration }) => isCompared(registration)) ? others : [];
+}
+
+/** Whether a newer id of the process is listed. */
+export function isEarlierId(instance: Instance, ids: readonly Instance[]): boolean {
+  return ids.some((each) => isOlder(instance, each));
+}
+
+/**
+ * Whether an earlier id has an operator's drain of its own, which outlasts that of `named`. A copy of a drain is never older
+ * than that drain.
+ * @param ids all ids of the process
+ */
+export function isSetAside(instance: Instance, named: Instance, ids: readonly Instance[]): boolean {
+  if (!isHeldBy(instance, 'operator') || isHeldBy(instance, 'restart') || !isEarlierId(instance, ids)) return false;
+  return !isHeldBy(named, 'operator') || beginOf(instance) < beginOf(named);
 }
 
 /**
@@ -42,12 +62,17 @@ export function resumesMaintenance({ registration, checks: [ofAgent] = [] }: Ins
 
 /**
  * Returns the part of a drain that a new id takes from the other ids of its process. Consul's maintenance is no such part:
- * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once. A drain from before
- * the capability `processes` is none either, because it was meant for one id. Such a drain has no named id, and its run has no server.
+ * programs begin it before they stop, and never end it, because Consul gives the next id traffic at once. Scripts use a plain
+ * drain in the same way, so it passes on only during a restart, or to an id that replaces the others. A drain from before
+ * the capability `processes` was meant for one id. Such a drain has no named id, and its run has no server.
  */
-export function drainForNewId(own: Instance['maintenance'], others: readonly Instance[]): Instance['maintenance'] {
+export function drainForNewId(
+  { metadata }: Registration,
+  own: Instance['maintenance'],
+  others: readonly Instance[],
+): Instance['maintenance'] {
   const restarting = others.find(({ maintenance }) => maintenance?.run?.server);
-  const named = others.find(isNamed);
+  const named = restarting || metadata[checkTargetsKey] === replacingTargets ? others.find(isNamed) : undefined;
   const isParked = named !== undefined && others.every((each) => isHeldBy(each, 'operator'));
   const drain = (restarting ?? named)?.maintenance;
   const holders = holdersOf(drain).filter(
@@ -89,7 +114,8 @@ export function withoutCopiedDrains(
   staying: readonly Instance[],
 ): Instance['maintenance'] {
   const stored = afterSharedMaintenance(instance, staying);
-  const isCopy = parted.some(isNamed) && ![instance, ...staying].some(isNamed) && isHeldBy(instance, 'operator');
+  const hasOriginal = parted.some((each) => isNamed(each) && beginOf(each) <= beginOf(instance));
+  const isCopy = hasOriginal && ![instance, ...staying].some(isNamed) && isHeldBy(instance, 'operator');
   return isCopy ? without(stored, 'operator') : stored;
 }
 

@@ -7,7 +7,7 @@ import { shortFailureOf } from '../../../shared/replicated/drains/short-failures
 import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
-import type { SetMaintenanceCommand, Stamp } from '../../../shared/replicated/machine.ts';
+import type { Stamp } from '../../../shared/replicated/machine.ts';
 import type { DrainGuard } from '../../../shared/replicated/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { omitLabels, unitAt } from '../legacy/older-drains.ts';
@@ -17,15 +17,15 @@ export type Now = Stamp & { readonly has: Capabilities };
 
 /** @param listed all instances of one service */
 export function shortfallFor(
-  guard: DrainGuard & Pick<SetMaintenanceCommand, 'holder'>,
+  guard: DrainGuard,
   listed: readonly InstanceHeader[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
   const { min_up, restart } = guard;
   const instances = withoutLapsedTurns(listed, ids, guard, now);
-  // A maintenance spares the newer ids of a process, so those still count.
-  const unit = guard.holder && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
+  // Only a restart stops the process. Other drains spare its newer ids, so those still count.
+  const unit = !restart && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
   const shortfall = shortfallOf(instances, ids, min_up, unit);
   if (!now.has.restartRuns) return omitLabels(shortfall);
   if (shortfall || !restart) return shortfall;

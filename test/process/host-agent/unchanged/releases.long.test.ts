@@ -39,7 +39,7 @@ test('the defaults work with a member of 0.7.0', async () => {
 const services = [
   { Name: 'plain' },
   { id: 'web-1', name: 'Web', port: 80, tags: ['a'], meta: { min_up: '1', dependencies: 'plain' } },
-  { ID: 'web-2', Name: 'Web', Port: 80 },
+  { ID: 'web-2', Name: 'Web', Port: 82 },
   { Name: 'worker', Address: '127.0.0.99', Port: 81, Check: { TTL: '1h', Status: 'passing' } },
 ];
 

@@ -16,6 +16,8 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     ['nodes behind a load balancer', { Address: balancer }, { Address: balancer }, 'b1'],
     ['targets behind a local proxy', probing(8001), probing(8002)],
     ['ports', {}, { Port: 81 }],
+    ['tags', { Tags: ['blue'] }, { Tags: ['green'] }],
+    ['entries of Meta', { Meta: { backend: '8001' } }, { Meta: { backend: '8002' } }],
     ['heartbeats of their own', { check: 'ttl' }, { check: 'ttl' }],
     ['marks of servers', marked('one'), marked('other')],
     ['processes without a port', { Port: 0 }, { Port: 0 }],
@@ -23,8 +25,8 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     for (const level of [levelFor.processes - 1, levelFor.processes]) {
       const machine = new Programs(way, level).add('a1', first).add(other, second);
       expect(shortfallOf(machine.listed.map(newRecord), [keyOf('a1')])).toBeNull();
-      expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1']);
-      expect(machine.change(other, drain)).toContain('none would remain');
+      expect([machine.change(other, drain), machine.drained]).toEqual(['accepted', other]);
+      expect(machine.change('a1', drain)).toContain('none would remain');
     }
   });
 
@@ -49,8 +51,14 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
 
   test.each([undefined, 'http://localhost/'])('the only process is not drained, with the check %s', (check) => {
     const machine = new Programs(way).add('a1 a2', check ? { check } : {});
-    const refusals = [machine.change('a1', drain), machine.change('a2', ofRun('r')), machine.maintain('a2', true)];
+    const refusals = [machine.change('a2', drain), machine.change('a1', ofRun('r')), machine.maintain('a2', true)];
     for (const refusal of refusals) expect(refusal).toMatch(/none would remain.*count as one instance/);
+  });
+
+  test('a new release of the only process is no second process', () => {
+    const release = (version: string) => ({ Tags: ['public', `version=${version}`], Meta: { version, team: 'shop' } });
+    const machine = new Programs(way).add('a1', release('1.0.0')).add('a2', release('1.1.0'));
+    expect(machine.change('a2', ofRun('r'))).toContain('none would remain');
   });
 
   test('the ids of another process count once', () => {
@@ -59,25 +67,22 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     if (way === 'an agent') expect(machine.setNode({ ...drain, min_up: 2 }, 'a')).toContain('needs 2 instances');
   });
 
-  test('a plain drain covers a new id, and the undo of any id ends it', () => {
+  test('a plain drain covers the earlier ids, and the undo of any id ends it', () => {
     const machine = new Programs(way).add('a1 a2 b1');
     machine.change('a2', drain);
-    expect(machine.add('a3').drained).toBe('a1 a2 a3');
+    expect(machine.drained).toBe('a1 a2');
     machine.change('a1', undo);
     expect(machine.drained).toBe('');
   });
 
-  test('a plain drain ends when its id deregisters, also for a new id', () => {
+  test('a plain drain ends when its id deregisters', () => {
     const machine = new Programs(way).add('a1 a2 b1');
     machine.change('a2', drain);
     machine.stop('a2');
     expect(machine.add('a3').drained).toBe('');
     machine.change('a3', drain);
-    machine.add('a4');
     machine.stop('a1');
-    expect(machine.drained).toBe('a3 a4');
-    machine.stop('a3');
-    expect(machine.drained).toBe('');
+    expect(machine.drained).toBe('a3');
   });
 
   test('a maintenance covers all ids until the last one ends', () => {
@@ -124,7 +129,7 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
     expect(machine.add('a2', failing).change('a2', ofRun('r'))).toBe('accepted');
   });
 
-  test('no sequence of starts and drains takes the last process, or leaves a drained one in use', () => {
+  test('no sequence of starts and restarts takes the last process, or leaves a drained one in use', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const random = new SimulatedRandom(`processes ${seed}`);
       const machine = new Programs(way).add('a0 b0 c0');
@@ -141,9 +146,9 @@ describe.each<Way>(['an agent', 'a member'])('programs that register at %s', (wa
           machine.change(id, undo);
           drainedNodes.delete(node);
         } else if (drainedNodes.has(node) || drainedNodes.size < 2) {
-          expect(machine.change(id, drain)).toBe('accepted');
+          expect(machine.change(id, ofRun(node))).toBe('accepted');
           drainedNodes.add(node);
-        } else expect(machine.change(id, drain)).toContain('none would remain');
+        } else expect(machine.change(id, ofRun(node))).toContain('none would remain');
         expect(machine.drained).toBe(ids.filter((each) => drainedNodes.has(each.charAt(0))).join(' '));
       }
     }
@@ -154,6 +159,16 @@ test('the stored maintenance of an earlier id does not drain its successor after
   const machine = new Programs('an agent').add('a2 b1');
   machine.addUnconfirmed('a1', { maintenance: 'stopping' });
   expect([machine.maintain('a1', true), machine.drained]).toEqual(['accepted', 'a1']);
+});
+
+test('the ids of an agent that does not compare them count and drain apart, until a newer agent marks one', () => {
+  const machine = Object.assign(new Programs('an agent'), { comparesIds: false }).add('a1 a2');
+  expect(shortfallOf(machine.listed.map(newRecord), [keyOf('a2')])).toBeNull();
+  expect([machine.change('a2', ofRun('r')), machine.drained]).toEqual(['accepted', 'a2']);
+  expect(machine.add('a1').drained).toBe('a2');
+  machine.change('a2', endOf('r'));
+  machine.comparesIds = true;
+  expect(machine.add('a2').change('a2', ofRun('next'))).toContain('none would remain');
 });
 
 test('the records of a host agent give the verdict of the registry', () => {

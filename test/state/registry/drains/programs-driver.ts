@@ -6,6 +6,7 @@ import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
 import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
 import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../../src/shared/replicated/machine.ts';
+import { replacingTargets, sameTargets } from '../../../../src/shared/replicated/nodes/hosted-checks.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
 
 import { registration } from '../../../harness/machine-driver.ts';
@@ -19,6 +20,7 @@ export type Way = 'an agent' | 'a member';
 export interface Variant {
   readonly Address?: string;
   readonly Port?: number;
+  readonly Tags?: readonly string[];
   readonly Meta?: Readonly<Record<string, string>>;
   /** The target of an HTTP check, or `ttl`. */
   readonly check?: string;
@@ -26,6 +28,8 @@ export interface Variant {
   readonly vhost?: string;
   /** Whether the agent has other targets at this address. */
   readonly isMarked?: boolean;
+  /** Whether the agent has `one_id_per_address`. */
+  readonly isReplacing?: boolean;
   /** Whether the id comes from `catalog/register`, which only a member has. */
   readonly isExternal?: boolean;
   readonly status?: HostedCheck['status'];
@@ -34,6 +38,8 @@ export interface Variant {
 
 /** The first letter of an id names its node. The minimum is 1, and each registration takes a second. */
 export class Programs extends DrainDriver {
+  /** An agent of 0.7.0 does not compare the ids at an address. */
+  comparesIds = true;
   readonly #way: Way;
 
   constructor(way: Way, featureLevel = levelFor.processes) {
@@ -80,9 +86,15 @@ export class Programs extends DrainDriver {
     return drained.map((each) => each.registration.compat?.consul.id).join(' ');
   }
 
+  /** The agent marks each id but the first of its node. */
+  #markOfFurtherId(id: string): string | undefined {
+    const first = this.listed.find(({ registration }) => registration.compat?.consul.agent === id.charAt(0));
+    return this.comparesIds && first && first.registration.id !== keyOf(id) ? sameTargets : undefined;
+  }
+
   #registrationOf(
     id: string,
-    { check, vhost, isMarked, isExternal, status = 'passing', maintenance, ...given }: Variant,
+    { check, vhost, isMarked, isReplacing, isExternal, status = 'passing', maintenance, ...given }: Variant,
   ): Registration {
     const node = { name: id.charAt(0), address: `192.0.2.${id.charCodeAt(0) - 96}`, meta: {}, version: '1.0.0' };
     const service = { Name: 'web', ID: id, Port: 80, ...given, Meta: { min_up: '1', ...given.Meta } };
@@ -91,7 +103,8 @@ export class Programs extends DrainDriver {
       const checks = check
         ? [{ id: `service:${id}`, name: '', notes: '', output: '', of_node: false, status, ...pace }]
         : [];
-      const check_targets = isMarked ? check?.replace(/\W/g, '') : undefined;
+      const alike = isReplacing ? replacingTargets : this.#markOfFurtherId(id);
+      const check_targets = isMarked ? check?.replace(/\W/g, '') : alike;
       const { body, own } = toHostedRegistration({ node, service, checks, check_targets, maintenance });
       const { name, version, interfaces, metadata } = body;
       return { name, id: body.id, version, interfaces, metadata, ...own, permanent: true };

@@ -50,19 +50,14 @@ describe.each(ways)('a new id at %s', (way) => {
     expect(machine.add('a3').drained).toBe('a1');
   });
 
-  test('takes the drain of the only id, until that id deregisters', () => {
+  test('gets traffic if a script has drained the former id and never ends that drain', () => {
     const machine = new Programs(way).add('a1 b1');
     machine.change('a1', drain);
-    expect(machine.add('a2').drained).toBe('a1 a2');
-    machine.stop('a1');
-    expect(machine.drained).toBe('');
-  });
-
-  test('keeps the drain of an id that it replaces', () => {
-    const machine = new Programs(way).add('a1 b1');
-    machine.change('a1', drain);
-    machine.add('a2').stop('a1', writeReason({ kind: 'replaced-by-new-id' }));
-    expect(machine.add('a3').drained).toBe('a2 a3');
+    expect([machine.add('a2').change('b1', drain), machine.add('b2').drained]).toEqual(['accepted', 'a1 b1']);
+    machine.change('a2', ofRun('r'));
+    machine.stop('a2');
+    machine.add('a3').change('a2', endOf('r'));
+    expect(machine.drained).toBe('a1 b1');
   });
 
   test('keeps a drain from before its restart, although the named id has deregistered', () => {
@@ -75,15 +70,38 @@ describe.each(ways)('a new id at %s', (way) => {
   });
 });
 
+test('a new id keeps the drain of an id that it replaces', () => {
+  const machine = new Programs('an agent').add('a1 b1');
+  machine.change('a1', drain);
+  machine.add('a2', { isReplacing: true }).stop('a1', writeReason({ kind: 'replaced-by-new-id' }));
+  expect(machine.add('a3', { isReplacing: true }).drained).toBe('a2 a3');
+});
+
+describe.each(ways)('a plain drain of an earlier id at %s', (way) => {
+  test('leaves the only process in use, also after its next start', () => {
+    const machine = new Programs(way).add('a1 a2');
+    expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1']);
+    machine.stop('a2');
+    expect(machine.add('a3').drained).toBe('a1');
+  });
+
+  test.each(['is undone', 'deregisters'])('outlasts the drain of a newer id that %s', (how) => {
+    const machine = new Programs(way).add('a1 a2 a3');
+    machine.change('a1', drain);
+    machine.add('b1').change('a3', drain);
+    expect(machine.drained).toBe('a1 a2 a3');
+    if (how === 'is undone') machine.change('a3', undo);
+    else machine.stop('a3');
+    expect(machine.drained).toBe('a1');
+  });
+});
+
 describe.each(ways)('an id that adds its check with a second request at %s', (way) => {
   const probing = (port: number) => ({ check: `http://localhost:${port}/`, isMarked: true });
 
-  test.each([
-    ['an operator', drain],
-    ['a restart', ofRun('r')],
-  ])('returns the drain that %s has given to its neighbour', (_title, update) => {
+  test('returns the drain that a restart has given to its neighbour', () => {
     const machine = new Programs(way).add('a1 b1');
-    machine.change('a1', update);
+    machine.change('a1', ofRun('r'));
     expect(machine.add('a2').drained).toBe('a1 a2');
     expect(machine.add('a2', probing(8002)).drained).toBe('a1');
   });
@@ -96,14 +114,15 @@ describe.each(ways)('an id that adds its check with a second request at %s', (wa
   });
 
   test('keeps a drain of its own', () => {
-    const machine = new Programs(way).add('a1 a2 b1');
-    for (const id of ['a1', 'a2']) machine.change(id, drain);
+    const machine = new Programs(way).add('a1 a2');
+    machine.change('a1', drain);
+    machine.add('b1').change('a2', drain);
     expect(machine.add('a2', probing(8002)).drained).toBe('a1 a2');
   });
 
   test('gets the drain of the process to which it turns out to belong', () => {
     const machine = new Programs(way).add('a1', probing(8001)).add('b1');
-    machine.change('a1', drain);
+    machine.change('a1', ofRun('r'));
     expect(machine.add('a2').add('a2', probing(8001)).drained).toBe('a1 a2');
   });
 });
@@ -111,10 +130,10 @@ describe.each(ways)('an id that adds its check with a second request at %s', (wa
 test('a member tells ids apart by the header Host of their checks', () => {
   const [blue, green] = ['blue', 'green'].map((vhost) => ({ check: 'http://localhost/', vhost }));
   const machine = new Programs('a member').add('a1 a2', blue).add('a3', green);
-  expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1 a2']);
+  expect([machine.change('a2', drain), machine.drained]).toEqual(['accepted', 'a1 a2']);
 });
 
 test('the services of an external node stay apart', () => {
   const machine = new Programs('a member').add('a1 a2', { isExternal: true });
-  expect([machine.change('a1', drain), machine.drained]).toEqual(['accepted', 'a1']);
+  expect([machine.change('a2', drain), machine.drained]).toEqual(['accepted', 'a2']);
 });

@@ -59,15 +59,17 @@ function effectsOfLeaving(
   listed: readonly InstanceRecord[],
 ): readonly Effect[] {
   const workers = workersOf(instance, listed);
-  const beside = [...workers, ...otherIdsOf(instance, listed)];
-  const leaving = kind === 'drain' ? [instance, ...beside] : [instance];
+  const otherIds = otherIdsOf(instance, listed);
+  const beside = [...workers, ...otherIds];
+  const isEarlierId = otherIds.some((each) => each.registered_at > instance.registered_at);
+  const leaving = kind === 'drain' && !isEarlierId ? [instance, ...beside] : [instance];
   const others = listed.filter((each) => !leaving.includes(each));
   const parts = workers.length > 0 ? 'workers of this server' : 'ids of this process';
   const after = kind === 'drain' ? [...others, ...leaving.map((each) => ({ ...each, draining: true }))] : others;
   return [
     ...(leaving.length > 1 ? [{ text: `All ${leaving.length} ${parts} drain together.` }] : []),
     // The guard takes all workers of a server away, so it says nothing about the deregistration of one.
-    ...(kind === 'drain' || !beside.some(isServing) ? minimumAfter(kind, instance, listed) : []),
+    ...(kind === 'drain' || !beside.some(isServing) ? minimumAfter(kind, instance, listed, leaving) : []),
     ...remainderOf(instance, others),
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
@@ -87,9 +89,11 @@ function minimumAfter(
   kind: ActionKind,
   instance: InstanceRecord,
   others: readonly InstanceRecord[],
+  leaving: readonly InstanceRecord[],
 ): readonly Effect[] {
   const all = [instance, ...others];
-  const shortfall = shortfallOf(all, [instance.id]);
+  const ids = leaving.map(({ id }) => id);
+  const shortfall = shortfallOf(all, ids, 0, 'ids');
   if (shortfall) {
     const outcome =
       kind === 'drain'
