@@ -122,12 +122,15 @@ test('the drain of a host omits the previews that its token may not change, and 
 
   expect(await drain(ofHost, true)).toMatchObject({ status: 200, text: expect.not.stringMatching(/site-pr|extra/) });
   await succeed(apis.url, tokens.preview, hosting('h1', service('site', preview, 'site-pr-new')));
-  expect(await drained()).toEqual(['staging']);
-  await drain(ofHost, false);
+  // A preview that starts on a drained node takes that drain, and loses it with the node, whatever the token is.
+  expect((await drained()).sort()).toEqual([preview, 'staging']);
+  expect(await drain(ofHost, false)).toMatchObject({ status: 200, text: expect.not.stringMatching(/site-pr|extra/) });
   expect(await drained()).toEqual([]);
   await drain('operator', true);
-  expect(await drained()).toHaveLength(4);
+  await succeed(apis.url, tokens.preview, hosting('h1', service('site', preview, 'site-pr-later')));
+  expect(await drained()).toHaveLength(5);
   await drain('operator', false);
+  expect(await drained()).toEqual([]);
 
   expect((await drain(tokens.preview, true)).status).toBe(403);
   await succeed(apis.url, 'operator', hosting('h1', service('site', 'staging-qa', 'site-qa')));

@@ -20,6 +20,7 @@ import { notListed } from '../command-results.ts';
 import { unitAt } from '../legacy/older-drains.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
 import { shortfallOfDepartures } from './departures.ts';
+import { hasDrainFromNode } from './hosted-drains.ts';
 import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
 import { heldBy, type Now, shortfallFor } from './turns.ts';
@@ -139,6 +140,7 @@ export class Drains {
     if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
     const refusal = refuseCrossing(instances, limits) ?? this.#refuseRivalRun(command, instances);
     if (refusal) return refusal;
+    if (command.draining === false && !command.restart && !command.holder) this.#releasePreviews(command, limits);
     if (!begins(command)) return this.#writeNode(command, instances, new Map());
 
     const idsByService = groupIds(instances);
@@ -157,11 +159,21 @@ export class Drains {
 
   /** A preview that the caller may not change stays as it is, and the result does not name it. */
   #findInstancesOfNode({ node, holder }: SetNodeMaintenanceCommand, limits: Limits): Registration[] {
-    const mayChange = (registration: Registration): boolean =>
-      limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
-    return instancesOfNode(this.#catalog, node, holder === 'maintenance').filter(
-      (each) => !yieldsToNode(each, this.#position.has) || mayChange(each),
-    );
+    return instancesOfNode(this.#catalog, node, holder === 'maintenance').filter((each) => !this.#omits(each, limits));
+  }
+
+  #omits(registration: Registration, limits: Limits): boolean {
+    const mayChange = limits.has(registration.name) && coversInstance(limits.get(registration.name), registration);
+    return !mayChange && yieldsToNode(registration, this.#position.has);
+  }
+
+  /** A preview that took the drain from its node loses it with the node, even if the caller may not change that preview. */
+  #releasePreviews(command: SetNodeMaintenanceCommand, limits: Limits): void {
+    const previews = instancesOfNode(this.#catalog, command.node, false).filter((registration) => {
+      const instance = this.#omits(registration, limits) && this.#catalog.find(registration.name, registration.id);
+      return instance && hasDrainFromNode(instance);
+    });
+    this.#writeNode(command, previews, new Map());
   }
 
   #refuseRivalRun(command: SetNodeMaintenanceCommand, instances: readonly Registration[]): CommandRefusal | null {

@@ -44,13 +44,18 @@ export function maintenanceAfterRegistration(
   if (before) return isOfOtherBoot(before, registration) ? afterBoot(own, now) : own;
   const consul = registration.compat?.consul;
   if (!consul || !isPartOfNode(registration)) return own;
-  // The token that has drained the node may lack the right to end the drain of a preview, which would then last for ever.
-  if (yieldsToNode(registration, now.has)) return own;
   const node = listedNode(consul.agent, catalog) ?? tombstones.ofNode(consul.agent)?.kept;
   const drain = isOtherClaim(node?.claim, registration) ? afterBoot(node?.settings, now) : node?.settings;
+  // The restart of a node waits for no preview, and its token may lack the right to end the drain of one.
+  const joinsRestart = !yieldsToNode(registration, now.has);
   // The agent sends its own maintenance with each instance, so that is not copied.
-  const ofNode = holdersOf(drain).filter((each) => each === 'node' || each === 'node-restart');
+  const ofNode = holdersOf(drain).filter((each) => each === 'node' || (each === 'node-restart' && joinsRestart));
   return withDrain(own, drain && heldOnlyBy(drain, ofNode));
+}
+
+/** Whether an instance has registered on a drained node, and still has the drain that it took from that node. */
+export function hasDrainFromNode({ maintenance, registeredAtMs }: Instance): boolean {
+  return holdersOf(maintenance).includes('node') && registeredAtMs >= (maintenance?.drainedAtMs ?? 0);
 }
 
 /** Returns the settings with which the drain of a node's restart only waits for its proof. */
