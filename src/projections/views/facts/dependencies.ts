@@ -1,26 +1,31 @@
 /** Finds the facts about the dependencies of a service. */
 
-import { append } from '../../../shared/base/groups.ts';
+import { groupBy } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { phrase } from '../../../shared/base/text/phrases.ts';
+import { type Phrase, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Verdicts } from '../verdict/index.ts';
+import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf } from '../why/sentences.ts';
+import { shortlyMs } from '../why/timeline.ts';
 import { beginningsOf, findingEndedOutage } from './changes.ts';
 import { findingPreviewLoss } from './preview-loss.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
+
+/** The words for the state of a dependency. */
+type State = Phrase & Pick<FoundFact, 'isOver'>;
 
 /** States each direct dependency that is in trouble or has just been, and each indirect one that no local instance serves. */
 export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known: FoundFact[]): Sliced<FoundFact[]> {
   const own = metadataOf(scene);
   const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
   const names = new Set(direct);
-  const namesByWords = new Map<string, string[]>();
+  const stated: (State & { readonly name: string })[] = [];
   const beginnings = beginningsOf(known);
   const outages: FoundFact[] = [];
   for (const name of names) {
@@ -33,16 +38,21 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
     const subject = { service: name, verdict, history: scene.history };
     const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
     outages.push(...ended, ...(yield* findingLossInPreview(scene, name, verdict)));
-    // A dependency that counts as up can still be down, if nothing would notice its failure.
-    const isInDoubt = direct.has(name) && ended.length === 0 && scene.verdict.needs_attention && verdict.not_checked;
-    const words = troubleText(verdict, whole, direct.has(name)) || (isInDoubt && verdictText(verdict));
+    const text = troubleText(verdict, whole, direct.has(name));
+    const state = text ? { text } : direct.has(name) && ended.length === 0 && describeServing(scene, name, verdict);
     const isKnown =
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
-    if (words && !isKnown) append(namesByWords, words, name);
+    if (state && !isKnown) stated.push({ ...state, name });
   }
-  const states = [...namesByWords].slice(0, maxReasons).map(([words, all]): FoundFact => {
+  const states = [...groupBy(stated, ({ text }) => text).values()].slice(0, maxReasons).map((group): FoundFact => {
+    const [all, state] = [group.map(({ name }) => name), group[0]];
     const subject = all.length > 1 ? `dependencies ${listOf(all)} are` : `dependency ${all[0]} is`;
-    return { kind: 'dependency', subject: all[0] ?? '', text: `Its ${subject} ${words}.` };
+    return {
+      kind: 'dependency',
+      subject: all[0] ?? '',
+      isOver: state?.isOver === true,
+      ...phrase`Its ${subject} ${state}.`,
+    };
   });
   return [...states, ...outages.slice(0, maxReasons)];
 }
@@ -66,6 +76,14 @@ function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sl
 function troubleText(verdict: Verdict, whole: Verdict, isDirect: boolean): string | null {
   const isOut = !serves(verdict) || verdict.region !== undefined;
   return isOut || (isDirect && verdict.needs_attention) ? verdictText({ ...verdict, others: verdictsOf(whole) }) : null;
+}
+
+/** A dependency that serves can have failed a moment ago, and it can be down if nothing would notice its failure. */
+function describeServing({ rosters, nowMs, verdict: own }: Scene, name: string, verdict: Verdict): State | undefined {
+  const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
+  const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
+  if (failedMs > nowMs - shortlyMs) return { ...phrase`up, after a failure at ${timeOf(failedMs)}`, isOver: true };
+  return own.needs_attention && verdict.not_checked ? { text: verdictText(verdict) } : undefined;
 }
 
 function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefined {

@@ -127,7 +127,7 @@ function adviceOn({ service, verdict, roster, nowMs }: Scene): FoundFact[] {
 
 /** Returns a fact in the form of the API. */
 export function toServiceFact(found: FoundFact): ServiceFact {
-  const { atMs, untilMs, losses: _, release: _release, path: _path, ...fact } = found;
+  const { atMs, untilMs, losses: _, release: _release, path: _path, isOver: _isOver, ...fact } = found;
   const [at, until] = [atMs, untilMs].map((ms) => (ms ? formatTimestamp(Math.round(ms)) : undefined));
   const fields = Object.entries({ ...fact, at, until }).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields) as unknown as ServiceFact;

@@ -35,6 +35,8 @@ export interface FoundFact extends Omit<ServiceFact, 'at' | 'until'> {
   readonly release?: RegistryEvent;
   /** The services through which failing calls lead from this service to the one that the fact is about. */
   readonly path?: readonly string[];
+  /** True if the trouble has ended, so the fact need not come before a calm verdict. */
+  readonly isOver?: boolean;
 }
 
 export function aboutInstances(ids: readonly string[]): Pick<ServiceFact, 'instances' | 'instances_total'> {

@@ -1,7 +1,7 @@
 /** Makes the table of what the history recorded shortly before and during a problem. The table claims no cause. */
 
 import { append } from '../../../shared/base/groups.ts';
-import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { disturbances } from '../../../shared/model/causes/disturbances.ts';
 import type { Explanation, RecordedChange } from '../../../shared/model/causes/explanation.ts';
@@ -25,14 +25,17 @@ const maxLabels = 3;
 /** A stop is part of a restart or a release if the successor registers within this time. */
 const successionMs = 60_000;
 
-export interface TableQuery extends Omit<Problem, 'fromMs'> {
+export interface TableQuery extends Omit<Problem, 'fromMs' | 'beganMs'> {
   /** The times at which the problem, or a part of it, began. */
   readonly beginnings: readonly number[];
   /** The first start of the service, if the explanation has read that far back. Other previews do not count. */
   readonly first: RegistryEvent | undefined;
 }
 
-type ChangeTable = Pick<Explanation, 'changes' | 'more_changes_since'>;
+interface ChangeTable extends Pick<Explanation, 'changes' | 'more_changes_since'> {
+  /** The rows for only the changes that came shortly before a beginning. A row of the table can also have later ones. */
+  readonly earlier?: readonly RecordedChange[];
+}
 
 /** If the table is full, the rows with the lowest ranks stay. */
 interface RankedRow {
@@ -43,19 +46,30 @@ interface RankedRow {
 export async function makeChangeTable(sources: Sources, query: TableQuery): Promise<ChangeTable> {
   const { reader } = sources;
   if (query.beginnings.length === 0) return {};
-  const fromMs = Math.min(...query.beginnings) - shortlyMs;
-  const related = await new RelatedChanges(sources, { ...query, fromMs }).read();
+  const beganMs = Math.min(...query.beginnings);
+  const fromMs = beganMs - shortlyMs;
+  const related = await new RelatedChanges(sources, { ...query, fromMs, beganMs }).read();
   const setUpMs = findEndOfSetup(related.changes, query);
   const ofRelated = await reader.run(combining(related.changes, query, setUpMs));
   const ofNeighbours = await reader.run(combining(related.ofNeighbours, query, setUpMs));
+  const ofCluster = listClusterRows(sources, query, fromMs);
+  const isEarlier = (change: Change) => rankAt(change.event.atMs, query) <= shortlyMs && canBeTrigger(change, query);
+  const ofEarlier = await reader.run(
+    combining(await reader.run(filtering(related.changes, isEarlier)), query, setUpMs),
+  );
   const byRank = (rows: RankedRow[]) => rows.sort((one, other) => one.rank - other.rank).map(({ row }) => row);
-  const rows = [...byRank([...ofRelated, ...listClusterRows(sources, query, fromMs)]), ...byRank(ofNeighbours)];
-  const changes = rows.slice(0, maxRows).sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
+  const rows = [...byRank([...ofRelated, ...ofCluster]), ...byRank(ofNeighbours)];
+  const changes = sortByTime(rows.slice(0, maxRows));
   const hasMore = rows.length > maxRows || !related.isComplete;
   return {
+    earlier: byRank([...ofEarlier, ...ofCluster.filter(({ row }) => Date.parse(row.at) <= beganMs)]).slice(0, maxRows),
     ...(changes.length > 0 && { changes }),
     ...(hasMore && { more_changes_since: formatTimestamp(Math.floor(fromMs)) }),
   };
+}
+
+export function sortByTime<Item extends { readonly at: string }>(items: readonly Item[]): Item[] {
+  return items.toSorted((one, other) => Date.parse(one.at) - Date.parse(other.at));
 }
 
 /** A trigger comes shortly before a beginning, so those changes rank first. The others follow in the order of time. */
@@ -66,6 +80,10 @@ function rankAt(atMs: number, { beginnings }: TableQuery): number {
 
 /** Whoever reports a failure has not made it. */
 const isRequested = ({ kind }: Change): boolean => kind !== 'crash' && kind !== 'failure' && kind !== 'recovery';
+
+/** The failures of the service itself are the problem, and not a change that came before it. */
+const canBeTrigger = (change: Change, { service }: TableQuery): boolean =>
+  change.kind !== 'added' && (isRequested(change) || change.event.instance.registration.name !== service);
 
 /**
  * The instances that were added before the first start of a service, or together with it, are its setup and no change.
@@ -96,8 +114,9 @@ function* combining(changes: readonly Change[], query: TableQuery, setUpMs: numb
     if (slice.isOver(group.length)) yield;
     const rank = group.reduce((least, { event }) => Math.min(least, rankAt(event.atMs, query)), Infinity);
     const row = toRow(group, query);
-    // Other services gain instances all the time, which must not displace a release or a stop.
-    rows.push({ row, rank: row.kind === 'added' && row.service !== query.service ? rank + shortlyMs : rank });
+    // Other services gain instances all the time, which must displace nothing. Nothing displaces a release of the service.
+    const shift = row.service === query.service ? -Number(row.kind === 'release') : Number(row.kind === 'added');
+    rows.push({ row, rank: rank + shift * shortlyMs });
   }
   return rows;
 }

@@ -197,12 +197,11 @@ function isInTime({ sinceMs, callReports }: FailingLink, trouble: Trouble): bool
   return sinceMs <= trouble.latestMs + lateMs && followsShortly(trouble, sinceMs);
 }
 
-/** A dependency is no likely cause if the instance went on working without it for longer than about two reports. */
+/** Calls fail at once without a dependency that they need. A process can retry for minutes before it ends or fails a probe. */
 function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolean {
   // A new instance may need a dependency that has long been down. For a new version, the release is then the likelier cause.
-  const startMs = Math.max(loss?.instance.registeredAtMs ?? 0, loss?.release?.atMs ?? 0);
-  const isOfRelease = loss?.release !== undefined && startMs - failedMs > shortlyMs;
-  return !isOfRelease && earliestMs - Math.max(failedMs, startMs) <= currentMs;
+  const startMs = !loss || loss.release ? 0 : loss.instance.registeredAtMs;
+  return earliestMs - Math.max(failedMs, startMs) <= (loss ? shortlyMs : currentMs);
 }
 
 /** Returns whether a peer region's copy of a service serves the troubled instance, and was there when the trouble began. */

@@ -39,7 +39,10 @@ export function* collectingFacts(story: Story, events: readonly RegistryEvent[])
   };
   for (const each of [losses[0] ?? loss, loss, ...losses.slice(1).slice(1 - maxOfSort)])
     addLoss('evidence', yield* findingBeginning(each, events));
-  for (const each of chain.flatMap((dependency) => dependency.outage?.loss ?? [])) addLoss('change', each);
+  const causes = chain.flatMap((dependency) => dependency.outage?.loss ?? []);
+  for (const each of causes) addLoss('change', each);
+  for (const { release } of [loss, ...causes])
+    add('change', release, `version ${release?.instance.registration.version} was deployed`);
   for (const each of [loop?.latest, laterFailure, ...affected.slice(0, maxEffects)]) if (each) addLoss('effect', each);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
   if (end?.instance) add('effect', end, endClauseOf(end));
@@ -49,11 +52,11 @@ export function* collectingFacts(story: Story, events: readonly RegistryEvent[])
   return [{ kind: 'evidence', at: formatTimestamp(refusal.firstMs), service: nameOf(loss), text }, ...ordered];
 }
 
-/** Returns a fact for each row of the table that came before the problem, unless one of the known facts has that event. */
-export function listEarlierChanges(rows: readonly RecordedChange[], beganMs: number, known: readonly Fact[]): Fact[] {
+/** Returns a fact for each row, unless one of the known facts has that event. */
+export function listEarlierChanges(rows: readonly RecordedChange[], known: readonly Fact[]): Fact[] {
   return rows.flatMap(({ at, kind, subject, service, actors: [actor] = [], text }) => {
     const isKnown = known.some((fact) => fact.at === at && fact.service === service);
-    if (isKnown || Date.parse(at) > beganMs || kind === 'added' || kind === 'expected') return [];
+    if (isKnown || kind === 'expected') return [];
     const words = kind === 'registry' ? text : `${subject}: ${text}.`;
     return { kind: 'change', at, ...(service && { service }), ...(actor && { actor }), text: words };
   });

@@ -33,7 +33,7 @@ import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
 import { CallTrail } from './call-trail.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
-import { makeChangeTable, type TableQuery } from './change-table.ts';
+import { makeChangeTable, sortByTime, type TableQuery } from './change-table.ts';
 import { judgingSuspect, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
 import { DependencySearch, troubleOfOutage } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
@@ -287,10 +287,9 @@ async function addChanges(
     metadata.environment === problem?.environment || !isPreview(metadata.environment);
   const hasRun = past.unseen > 0 || past.initial.some(isOwn);
   const first = hasRun ? undefined : past.events.find(({ instance }) => isOwn(instance));
-  const table = problem && (await makeChangeTable(sources, { ...problem, service: past.service, first }));
-  const earlier = listEarlierChanges(table?.changes ?? [], Math.min(...(problem?.beginnings ?? [])), draft.facts);
-  const facts = [...earlier, ...draft.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at));
-  return { ...draft, facts, ...table };
+  if (!problem) return { ...draft, facts: sortByTime(draft.facts) };
+  const { earlier = [], ...table } = await makeChangeTable(sources, { ...problem, service: past.service, first });
+  return { ...draft, facts: sortByTime([...listEarlierChanges(earlier, draft.facts), ...draft.facts]), ...table };
 }
 
 /** @param trail is given only if the outage is the trouble that the current facts describe */

@@ -75,7 +75,7 @@ export function answerPresent(present: Present, { period, history, guesses = [],
   });
   const leading = verdict.needs_attention
     ? []
-    : facts.slice(0, othersEnd).filter(({ kind }) => problemKinds.includes(kind));
+    : facts.slice(0, othersEnd).filter(({ kind, isOver }) => problemKinds.includes(kind) && !isOver);
   const state = (some: readonly FoundFact[]) =>
     some.flatMap((fact) => toStatements(fact.kind === 'advice' ? 'advice' : 'fact', [fact]));
   const stateRest = (from?: number, to?: number) =>

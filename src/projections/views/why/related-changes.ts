@@ -13,10 +13,11 @@ import { assumedEnvironment, type Environment } from '../../../shared/replicated
 import { CallTrail } from './call-trail.ts';
 import { type Change, findingChanges } from './changes.ts';
 import { dependenciesOf, maxDependencies } from './dependencies.ts';
+import type { Walk } from './event-reader.ts';
 import type { Sources } from './investigation.ts';
 
 /** The limits of one walk. Each service has its own, so that a crash loop cannot hide the changes of other services. */
-const maxEvents = 5_000;
+const maxEvents = 2_500;
 const budgetOfWalk = 30;
 
 /** How much all walks together may read from the archive. */
@@ -30,19 +31,20 @@ export interface Problem {
   /** The changes between these times count. */
   readonly fromMs: number;
   readonly untilMs: number;
+  readonly beganMs: number;
 }
 
 export class RelatedChanges {
   readonly changes: Change[] = [];
   /** The registrations of the services that depend on this one, or that share its nodes or its addresses. */
   readonly ofNeighbours: Change[] = [];
-  /** This becomes false when the walk for one of the related services ends at a limit. */
+  /** This becomes false when a walk ends at a limit. */
   isComplete = true;
   readonly #sources: Sources;
   readonly #problem: Problem;
   /** The nodes, hosts and addresses of the service's instances. */
   readonly #places = new Set<unknown>();
-  #firstRevision = 0;
+  #beganRevision = 0;
   #budgetLeft = totalBudget;
 
   constructor(sources: Sources, problem: Problem) {
@@ -53,8 +55,8 @@ export class RelatedChanges {
   async read(): Promise<this> {
     const trail = new CallTrail(this.#sources, new Map());
     const { reader } = this.#sources;
-    const { service, environment, callers, fromMs } = this.#problem;
-    this.#firstRevision = (await reader.revisionAt(fromMs)) + 1;
+    const { service, environment, callers, fromMs, beganMs } = this.#problem;
+    this.#beganRevision = await reader.revisionAt(beganMs);
     const needed = new Set([service]);
     for (const name of needed) {
       const { changes, declared } = await reader.run(this.#examining(name, await this.#readEvents(name)));
@@ -69,14 +71,23 @@ export class RelatedChanges {
     return this;
   }
 
+  /** Both walks start at the beginning of the problem, so that their limits cut off only the changes far from it. */
   async #readEvents(service?: string): Promise<RegistryEvent[]> {
-    const { untilMs: limitMs } = this.#problem;
-    const granted = Math.min(budgetOfWalk, this.#budgetLeft);
-    const walk = { service, from: this.#firstRevision, limitMs, budget: { left: granted } };
-    const { events, isComplete } = await this.#sources.reader.read({ ...walk, direction: 1 }, maxEvents);
-    this.#budgetLeft -= granted - walk.budget.left;
-    if (service !== undefined && !isComplete) this.isComplete = false;
-    return events.filter(({ atMs }) => atMs <= limitMs);
+    const [{ fromMs, untilMs }, from] = [this.#problem, this.#beganRevision];
+    const before = await this.#walk({ service, from, direction: -1, limitMs: fromMs });
+    const during = await this.#walk({ service, from: from + 1, direction: 1, limitMs: untilMs });
+    return [...before.toReversed(), ...during].filter(({ atMs }) => fromMs < atMs && atMs <= untilMs);
+  }
+
+  async #walk(walk: Omit<Walk, 'budget'>): Promise<readonly RegistryEvent[]> {
+    // The walks through all services come last, so they can use what is left.
+    const granted = Math.min(walk.service === undefined ? totalBudget : budgetOfWalk, this.#budgetLeft);
+    const budget = { left: granted };
+    const { events, isComplete } = await this.#sources.reader.read({ ...walk, budget }, maxEvents);
+    this.#budgetLeft -= granted - budget.left;
+    // A neighbour that arrived long after the beginning is no trigger, and every long problem has such events.
+    if (walk.service !== undefined || walk.direction < 0) this.isComplete &&= isComplete;
+    return events;
   }
 
   /** Returns the changes of a service that concern the problem's environment, and the dependencies that it declares there. */
@@ -86,7 +97,7 @@ export class RelatedChanges {
     for (const instance of [...listed, ...events.map((event) => event.previous ?? event.instance)]) {
       if (slice.isOver(longStep / 4)) yield;
       if (!this.#concerns(instance)) continue;
-      if (instance.revision < this.#firstRevision) versions.add(instance.registration.version);
+      if (instance.revision < (events[0]?.revision ?? 0)) versions.add(instance.registration.version);
       for (const each of dependenciesOf(instance)) declared.add(each);
       if (name === this.#problem.service) this.#notePlaces(instance);
     }

@@ -178,6 +178,25 @@ describe('the table of changes', () => {
     expect(await readRows()).toContain('pay: pay-1 deployed with version 2.0.0');
   });
 
+  test('keeps a release if ten dependencies get a release after it', async () => {
+    const dependencies = [...'abcdefghij'].map((letter) => `lib-${letter}`);
+    for (const name of dependencies) world.start(name);
+    world.start('pay/pay-1', { host: '10.0.1.1', version: '2.0.0', dependencies });
+    world.wait(3);
+    for (const name of dependencies) world.start(name, { version: '2.0.0' });
+    world.call(payFails);
+    expect(await readRows()).toContain('pay: pay-1 deployed with version 2.0.0');
+  });
+
+  test('has the last changes before the problem if thousands of events came before them', async () => {
+    for (let n = 0; n < 5_500; n++) world.start('pay/job');
+    world.wait(60);
+    world.drain('pay/pay-2');
+    world.start('billing/b-1', { host: '10.0.1.1' });
+    world.call({ shop: { 'pay-1': { failure: '500' } } });
+    expect(await readRows()).toEqual(expect.arrayContaining(['pay: pay-2 drained', 'billing: b-1 added']));
+  });
+
   test('keeps the ten rows that came last before the problem, and says where the others are', async () => {
     const first = world.now;
     for (let n = 1; n <= 12; n++) {
@@ -192,11 +211,48 @@ describe('the table of changes', () => {
   });
 });
 
+describe('the facts of the kind change', () => {
+  const readChanges = async () =>
+    (await whyOf(world, 'pay')).facts.flatMap(({ kind, text }) => (kind === 'change' ? text : []));
+
+  test('omit the later changes of a row that spans the beginning of the problem', async () => {
+    world.stop('cache/cache-1', 'stopped by SIGTERM');
+    world.call(payFails, 3);
+    world.stop('cache/cache-2', 'stopped by SIGTERM');
+    expect(await readRows()).toEqual(['cache: cache-1 and cache-2 stopped']);
+    expect(await readChanges()).toEqual(['cache: cache-1 stopped.']);
+  });
+
+  test('have the release that ended the last instance, long after another instance had failed', async () => {
+    world.crash('pay/pay-1');
+    world.wait(1_200);
+    world.start('pay/pay-2', { host: '10.0.1.2', version: '2.0.0' });
+    world.wait(20);
+    world.crash('pay/pay-2');
+    expect(await readChanges()).toEqual(['Version 2.0.0 was deployed.']);
+  });
+});
+
+test('a service that has stayed up names the recent failure of a dependency after its verdict', async () => {
+  world.crash('cache/cache-1');
+  const crashed = world.now.slice(0, 19);
+  world.wait(3);
+  world.start('cache/cache-1', { host: '10.0.3.1' });
+  expect((await whyOf(world, 'pay')).summary).toBe(
+    `pay is up: 2 instances are serving. Its dependency cache is up, after a failure at ${crashed}Z.`,
+  );
+  world.wait(601);
+  expect(await whyOf(world, 'pay')).not.toHaveProperty('current_facts');
+});
+
 describe('a dependency that is down', () => {
   test.each<[string, () => unknown]>([
-    ['calls', () => world.call(payFails)],
-    ['instances', () => [world.wait(10), world.crash('pay/pay-1'), world.crash('pay/pay-2')]],
-  ])('is a likely cause only of %s that fail within two reports', async (_, fail) => {
+    ['calls that fail within two reports', () => world.call(payFails)],
+    [
+      'instances that give up after minutes',
+      () => [world.wait(120), world.crash('pay/pay-1'), world.crash('pay/pay-2')],
+    ],
+  ])('is a likely cause of %s', async (_, fail) => {
     for (const n of [1, 2, 3]) world.crash(`cache/cache-${n}`);
     world.wait(10);
     fail();
@@ -210,13 +266,13 @@ describe('a dependency that is down', () => {
     expect(await whyOf(world, 'pay')).toMatchObject({ cause: 'dependency', cause_path: ['pay', 'cache'] });
   });
 
-  test.each<[string, () => unknown, string]>([
-    ['calls', () => world.call(payFails), 'failing calls to pay were first reported'],
-    ['instances', () => [world.crash('pay/pay-1'), world.crash('pay/pay-2')], 'pay began to fail'],
-  ])('is stated with both times if %s fail a minute later', async (_, fail, words) => {
+  test.each<[string, number, () => unknown, string]>([
+    ['calls', 60, () => world.call(payFails), 'failing calls to pay were first reported'],
+    ['instances', 700, () => [world.crash('pay/pay-1'), world.crash('pay/pay-2')], 'pay began to fail'],
+  ])('is stated with both times if %s fail %i s later', async (_, seconds, fail, words) => {
     for (const n of [1, 2, 3]) world.crash(`cache/cache-${n}`);
     const crashed = world.now.slice(0, 19);
-    world.wait(60);
+    world.wait(seconds);
     fail();
     const { likely_causes, summary, began_at = '' } = await whyOf(world, 'pay');
     expect(likely_causes).toBeUndefined();
