@@ -5,7 +5,7 @@
 
 import type { ServiceFact } from '../../../src/shared/model/causes/service-facts.ts';
 import { latestReleasedVersion } from '../../harness/released-programs.ts';
-import type { Difference, Pattern } from './differences.ts';
+import type { Pattern } from './differences.ts';
 
 interface Changes {
   /** The titles of the routes and RPCs that the release lacks. They get no requests. */
@@ -21,13 +21,6 @@ const factsIn = (value: unknown): ServiceFact[] => Object.values<ServiceFact>(Ob
 /** A report names the environment of such a fact in a further fact. */
 const isAboutMissingCheck = ({ kind, text }: ServiceFact): boolean =>
   kind === 'not_checked' || (kind === 'environment' && upWithoutCheck.test(text));
-
-function lacksOnlyEarlierFailures({ released, built }: Difference): boolean {
-  const subjectsOf = (facts: readonly ServiceFact[]): string => facts.map(({ subject }) => subject).join();
-  const kept = factsIn(released).filter(({ text }) => !text?.includes('up, after a failure'));
-  const checked = factsIn(built).filter(({ text }) => !upWithoutCheck.test(text));
-  return kept.length < factsIn(released).length && subjectsOf(kept) === subjectsOf(checked);
-}
 
 /** Only the entry of the latest release applies, so a new release begins with empty lists. */
 const since: Readonly<Record<string, Changes>> = {
@@ -57,11 +50,6 @@ const since: Readonly<Record<string, Changes>> = {
           'Replaced sentences: the table of changes now gives the facts that only name a change before an outage.',
         title: /why/i,
         path: /\.facts\.changes\b/,
-      },
-      {
-        reason: 'Replaced sentences: the table of changes shows the earlier failure of a dependency that is up again.',
-        path: /facts(\.dependency in [\w-]+)?$/,
-        when: lacksOnlyEarlierFailures,
       },
       {
         reason: 'Replaced sentences: a healthy environment is named only above its other facts, which can now be rows.',
