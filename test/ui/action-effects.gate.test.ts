@@ -2,8 +2,10 @@ import { expect, it } from 'vitest';
 import type { CheckRecord } from '../../src/shared/replicated/checks/checks.ts';
 import { nodeKey } from '../../src/shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
+import { newRecord } from '../../src/state/registry/catalog/views.ts';
 import type { ActionKind } from '../../src/ui/pages/service/actions/actions.ts';
 import { effectsOf } from '../../src/ui/pages/service/actions/effects.ts';
+import { Programs } from '../state/registry/drains/programs-driver.ts';
 
 const REST = 'http://10.0.0.1:9000';
 
@@ -87,10 +89,11 @@ it('drains all workers of a server, but deregisters only one', () => {
   expect(warningsOf('deregister', one, other)).toEqual([]);
 });
 
-it('drains all ids of a process together', () => {
-  const checks = [{ id: 'serfHealth', type: 'ttl', status: 'passing' } as CheckRecord];
-  const fields = { metadata: { [nodeKey]: 'web-4' }, permanent: true, lease_id: 1, checks };
-  const [one, other] = [instanceWith('a', fields), instanceWith('b', fields)];
-  expect(effectsOf({ kind: 'drain', instance: one }, [one, other], 100)[0]?.text).toContain('All 2 ids');
-  expect(warningsOf('drain', one, other)).toContain('This is the last instance of billing.');
+it('drains all ids of a process with its newest id, and an earlier id alone', () => {
+  const [earlier, newest] = new Programs('an agent').add('a1 a2').listed.map(newRecord);
+  if (!earlier || !newest) throw new Error('The ids are not listed.');
+  expect(effectsOf({ kind: 'drain', instance: newest }, [earlier, newest], 100)[0]?.text).toContain('All 2 ids');
+  expect(warningsOf('drain', newest, earlier)).toContain('This is the last instance of web.');
+  expect(warningsOf('drain', newest, earlier)).toContainEqual(expect.stringContaining('will refuse this drain'));
+  expect(warningsOf('drain', earlier, newest)).toEqual([]);
 });
