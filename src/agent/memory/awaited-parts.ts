@@ -41,7 +41,15 @@ export interface MemberReader {
 }
 
 /** The instances that have recently left the traffic. It is `null` if the member has not told which those are. */
-type Absent = Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> | null;
+type Absent = (Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> & Gap) | null;
+
+interface Gap {
+  /**
+   * This is set if the history does not reach back to the cut, for example because the member has loaded a snapshot. It has
+   * the instances that the history does mention, before and after each change.
+   */
+  readonly onlyMentioned?: readonly WatchedRecord[];
+}
 
 export class AwaitedParts {
   readonly #facilities: Facilities;
@@ -85,7 +93,9 @@ export class AwaitedParts {
       return { answer: fresh, isAwaiting: false };
     const nowMs = this.#facilities.monotonicMs();
     const awaited = absent && awaitedOf(absent, freshParts).filter((record) => nowMs < awaitedUntilMs(cut, record));
-    const kept = lostOf(oldParts, freshParts).filter(({ isOf }) => awaited?.some(isOf) ?? nowMs < agentsDueAtMs(cut));
+    const isKept = (part: Part): boolean =>
+      isExplained(part, absent) ? Boolean(awaited?.some(part.isOf)) : nowMs < agentsDueAtMs(cut);
+    const kept = lostOf(oldParts, freshParts).filter(isKept);
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
     const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);
     const { 'x-total-count': _, ...headers } = { ...old.headers, ...fresh.headers };
@@ -99,13 +109,18 @@ export class AwaitedParts {
     const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
     const shared = this.#shared.get(key);
     if (shared) return shared;
-    const agoMs = this.#facilities.monotonicMs() - cut.fromMs + clockMarginMs;
-    search.set('since', new Date(this.#wallMs() - agoMs).toISOString());
-    const reading = reader.get(`/v1/history?${search}`, historyBytes).then(absentIn);
+    const cutWallMs = this.#wallMs() - (this.#facilities.monotonicMs() - cut.fromMs);
+    search.set('since', new Date(cutWallMs - clockMarginMs).toISOString());
+    const reading = reader.get(`/v1/history?${search}`, historyBytes).then((reply) => absentIn(reply, cutWallMs));
     this.#shared.set(key, reading);
     this.#facilities.after(sharedMs, () => this.#shared.delete(key));
     return reading;
   }
+}
+
+/** Returns whether the history shows what has become of a lost part. Any other part may be lost only through silence. */
+function isExplained({ isOf }: Part, absent: Absent): boolean {
+  return absent !== null && (absent.onlyMentioned?.some(isOf) ?? true);
 }
 
 function awaitedOf(
@@ -127,14 +142,16 @@ function lostOf(old: readonly Part[], fresh: readonly Part[]): Part[] {
   return old.filter(({ key, content }) => texts.get(key) !== JSON.stringify(content));
 }
 
-function absentIn(reply: Reply | null): Absent {
-  const { changes }: Partial<HistoryPage> = reply?.status === 200 ? parseObject(reply.body) : {};
+function absentIn(reply: Reply | null, cutWallMs: number): Absent {
+  const { changes, searched_back_to = '' }: Partial<HistoryPage> = reply?.status === 200 ? parseObject(reply.body) : {};
   if (!changes) return null;
   const latest = new Map<string, PastChange>();
   for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);
   const recordsOf = (fits: (change: PastChange) => boolean) =>
     [...latest.values()].filter(fits).map(({ record }) => record);
+  const hasGap = Date.parse(searched_back_to) > cutWallMs;
   return {
+    ...(hasGap && { onlyMentioned: changes.flatMap(({ record, before }) => [record, { ...record, ...before }]) }),
     silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
     lastResorts: recordsOf(isLastResortAfter),
     notUp: recordsOf(({ type, record }) => !isTakenAsUp(record) && type !== 'deregistered' && type !== 'expired'),

@@ -1,5 +1,5 @@
 import { request } from 'node:http';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, scriptedMember, startForwarder } from '../forward/bench.ts';
@@ -91,6 +91,21 @@ test.each([
   if (hasSuccessor) await real.register('web', 'web-2', '10.0.0.2:80');
   await cutUntilExpiry(cutMs);
   expect(await seen()).toEqual(new Set([expected]));
+});
+
+test('a history that lacks a part of the cut ends the wait only for the instances that it mentions', async () => {
+  const { real, time, seen, cutUntilExpiry } = await start();
+  const { registry } = real.member;
+  await real.register('web', 'web-1', '10.0.0.1:80', mortal);
+  for (const at of [2, 3]) await real.register('web', `web-${at}`, `10.0.0.${at}:80`);
+  await seen();
+  await cutUntilExpiry(30_000);
+  await registry.deregister({ name: 'web', id: 'web-2' });
+  const readHistory = registry.history;
+  vi.spyOn(registry, 'history').mockImplementation((query, options) => readHistory({ ...query, limit: 1 }, options));
+  expect(await seen()).toEqual(new Set(['13']));
+  time.nowMs += 15_000;
+  expect(await seen()).toEqual(new Set(['3']));
 });
 
 test.each([

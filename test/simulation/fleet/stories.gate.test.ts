@@ -17,6 +17,7 @@ const longStories: readonly string[] = [
   'added-container-keeps-crashing.txt',
   'broken-release-moves.txt',
   'call-once-a-minute.txt',
+  'history-lacks-the-cut.txt',
   'mass-silence-grace.txt',
   'move-during-cut.txt',
   'node-problem-before-the-history.txt',
