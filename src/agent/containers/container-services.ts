@@ -12,6 +12,7 @@ import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
 import { comesFrom, containerOrigin } from '../services/origins.ts';
 import type { HostLog } from '../services/problems.ts';
+import { withBootInReason } from '../services/saved-state.ts';
 import type { PublishedPort } from './addresses.ts';
 import { ComposeNames, type SavedNames, withInheritedDependencies } from './compose.ts';
 import type { InspectedContainer, ListedContainer } from './engine.ts';
@@ -130,8 +131,12 @@ export class ContainerServices {
     this.#remember(container);
   }
 
-  end(id: string, reason: string): void {
-    this.#define(id, [], reason);
+  /** @param startedAt is the start of the run that has ended, if an inspection has shown it */
+  end(id: string, reason: string, startedAt?: string): void {
+    const [service] = this.#servicesOf(id);
+    // No run outlasts a boot, so such a run had ended before it.
+    const hasEndedBeforeBoot = service?.predatesBoot && startedAt && service.health?.startedAt === startedAt;
+    this.#define(id, [], hasEndedBeforeBoot ? withBootInReason(reason) : reason);
     this.#plans.delete(id);
     this.#unreadable.delete(id);
     this.#endProblem(id);

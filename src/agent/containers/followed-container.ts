@@ -91,7 +91,7 @@ export class FollowedContainer {
   end(state?: ContainerState): void {
     const reason = this.#reason(state);
     if (this.#run.isUnseen && isCrashReason(readReason(reason))) this.#unrecorded = reason;
-    this.#parts.services.end(this.#id, reason);
+    this.#parts.services.end(this.#id, reason, state?.StartedAt);
     this.#run = {};
     this.#cancelTimer();
   }

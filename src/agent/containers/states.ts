@@ -43,12 +43,12 @@ function isStopping({ Status, Running }: ContainerState = {}): boolean {
 
 /** A restart of Docker resets the health of a running container to `starting`, so the status of the same run stays. */
 export function withKnownHealth(state: ContainerState, known: KnownHealth | undefined): ContainerState {
-  if (state.Health?.Status !== 'starting' || !known || known.startedAt !== state.StartedAt) return state;
+  if (state.Health?.Status !== 'starting' || !known?.status || known.startedAt !== state.StartedAt) return state;
   return { ...state, Health: { ...state.Health, Status: known.status } };
 }
 
 export function healthOf({ StartedAt: startedAt, Health }: ContainerState): KnownHealth | undefined {
-  return startedAt && Health?.Status ? { startedAt, status: Health.Status } : undefined;
+  return startedAt ? { startedAt, ...(Health?.Status && { status: Health.Status }) } : undefined;
 }
 
 export const containerRunning: CheckOutcome = { status: 'passing', output: 'The container is running' };

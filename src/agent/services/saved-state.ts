@@ -46,12 +46,13 @@ export function firstInstances(
   return [...instances.values()];
 }
 
-/** Says in the reason of each unreported stop that the host has rebooted since, so that the registry awaits the instance. */
+/** Says in the reason of an unreported stop that the host has rebooted since, so that the registry awaits the instance. */
+export function withBootInReason(reason: string): string {
+  return readReason(reason)?.kind === 'stopped' ? writeReason({ kind: 'stopped-before-boot' }) : reason;
+}
+
 export function withBootInEndings(instance: SavedInstance): SavedInstance {
-  const reason = writeReason({ kind: 'stopped-before-boot' });
-  const endings = instance.endings?.map((each) =>
-    readReason(each.reason)?.kind === 'stopped' ? { ...each, reason } : each,
-  );
+  const endings = instance.endings?.map((each) => ({ ...each, reason: withBootInReason(each.reason) }));
   return endings ? { ...instance, endings } : instance;
 }
 

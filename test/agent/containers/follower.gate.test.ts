@@ -406,6 +406,19 @@ describe('a restart of the agent', () => {
     expect(await reasons()).toEqual(['exit code 255']);
   });
 
+  test.each([
+    ['before the boot', 'stopped during a shutdown', {}],
+    ['after it has run again', 'stopped by SIGTERM', { StartedAt: 'later' }],
+  ])('after a reboot finds that a container was stopped %s', async (_, reason, state) => {
+    const { host, engine, name, reasons } = await running();
+    await host.services.stop();
+    engine.die(name, 143, state);
+    host.isRebooted = true;
+    await host.start();
+    await host.pass(1);
+    expect(await reasons()).toEqual([reason]);
+  });
+
   test('without the option removes the containers', async () => {
     const { host, reasons } = await running();
     host.containers = undefined;
