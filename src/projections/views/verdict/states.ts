@@ -31,7 +31,9 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (shortage.failures.length + shortage.spare.length > 0)
     return region ? { state: 'failed_over', region } : { state: 'down' };
   // Instances that are not ready have not failed, but a drain beside them must not hide that they took the place of others.
-  if (shortage.alarming.length > 0 && tally.unknown === 0 && !region) return { state: 'down' };
+  // Nor must a start that has no result yet, or each restart in a broken release would interrupt the alert.
+  const isCertain = tally.unknown === 0 || (tally.unhealthy.length > 0 && tally.unknown === tally.unchecked.size);
+  if (shortage.alarming.length > 0 && isCertain && !region) return { state: 'down' };
   if (tally.draining > 0) return { state: 'draining', region };
   if (tally.unknown > 0) return { state: 'unknown' };
   if (shortage.loopFailures.length > 0) return { state: 'flapping' };
