@@ -37,12 +37,15 @@ export interface Reports {
   readonly why: Explanation;
   /** True if the member has applied an entry while the reports were read. */
   readonly hasRaced: boolean;
+  /** True if a caller's report has arrived meanwhile. It changes the counts of calls, and is no entry. */
+  readonly hasNewCalls: boolean;
 }
 
 /** @throws RegistryError if the member cannot serve */
 export async function readReports(member: Member, { name, environment }: Service): Promise<Reports> {
   const { registry } = member;
   const { appliedIndex } = member.status();
+  const callsReportedMs = findLatestCallReportMs(member);
   const [{ value: overview }, { value: why }] = await Promise.all([
     registry.overview(),
     registry.why({ service: name, environment }),
@@ -72,7 +75,13 @@ export async function readReports(member: Member, { name, environment }: Service
     breaks: listed ? impactOf(listed).broken : [],
     why,
     hasRaced: member.status().appliedIndex !== appliedIndex,
+    hasNewCalls: findLatestCallReportMs(member) !== callsReportedMs,
   };
+}
+
+function findLatestCallReportMs({ registry: { callReports } }: Member): number {
+  const all = [...callReports.services()].flatMap((service) => callReports.about(service));
+  return Math.max(0, ...all.map(({ reportedMs }) => reportedMs));
 }
 
 /** Returns whether a note or a line of `status` is about the service with this name. */

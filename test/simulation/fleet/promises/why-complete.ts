@@ -4,7 +4,7 @@ import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { isAbout, type Reports } from '../reports.ts';
-import type { Place } from '../truth.ts';
+import { type Place, silences } from '../truth.ts';
 
 type Words = string | Pick<RegExp, 'test'>;
 
@@ -48,7 +48,10 @@ export class WhyComplete {
   /** The state can change between the two requests of one look, so an omission counts when a look without a change repeats it. */
   judge(capacity: Capacity, reports: Reports): void {
     const summary = plain(reports.why.summary);
-    const has = (words: Words) => (typeof words === 'string' ? summary.includes(plain(words)) : words.test(summary));
+    // Callers report at a fixed pace, so their reports can fall between the two requests of every look.
+    const compared = reports.hasNewCalls ? keyOf : plain;
+    const has = (words: Words) =>
+      typeof words === 'string' ? compared(summary).includes(compared(words)) : words.test(summary);
     const before = reports.hasRaced ? this.#repeated : this.#omitted;
     const omitted: string[] = [];
     for (const { report, text, words } of this.#statementsIn(capacity, reports)) {
@@ -114,10 +117,11 @@ export class WhyComplete {
   #ofHosts({ places, serving, unreplaced }: Capacity, { overview }: Reports): Statement[] {
     const { name, label, isHosted } = this.#service;
     const report = 'the overview';
-    const { node_problems = [], drained_nodes = [], drained_instances = [], silences = [] } = overview;
+    const { node_problems = [], drained_nodes = [], drained_instances = [] } = overview;
     // An operator can ask for the drain of a process that has never registered, and of which the registry knows nothing.
-    const isListed = ({ host, ids }: Place) =>
-      drained_instances.some(({ id }) => ids.includes(id)) || drained_nodes.some(({ node }) => node === host);
+    const isListed = (place: Place) =>
+      drained_instances.some(({ id }) => place.ids.includes(id)) ||
+      (drained_nodes.some(({ node }) => node === place.host) && !wasNeverHeard(place));
     const isDrained = (place: Place) => place.answers && place.has('drain') && isListed(place);
     const own = isHosted
       ? places.filter((each) => serving.includes(each) || unreplaced.includes(each) || isDrained(each))
@@ -134,7 +138,7 @@ export class WhyComplete {
       ...drained_nodes
         .filter(isOwn)
         .map(({ node }) => ({ report, text: `the node ${node} is drained`, words: [nameOrMore(node), drained] })),
-      ...silences
+      ...(overview.silences ?? [])
         .filter(({ services }) => isAlone && services.includes(name))
         .flatMap(({ text }) => statementsOf(report, text)),
     ];
@@ -164,6 +168,12 @@ export class WhyComplete {
     const own = this.#service;
     return service === own.name && (!environment || !own.environment || environment === own.environment);
   }
+}
+
+/** Returns whether the host of a place has been silent ever since the place was added. */
+function wasNeverHeard(place: Place): boolean {
+  const addedMs = place.installed[0]?.atMs ?? 0;
+  return place.unbrokenSinceMs(silences) <= addedMs;
 }
 
 /** `status` shows times in the local zone, and recent ones without their date. */
