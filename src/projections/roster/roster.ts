@@ -158,6 +158,11 @@ export function isLost({ fate }: Pick<InstanceObservation, 'fate'>): boolean {
   return fate === 'crashed' || fate === 'expired';
 }
 
+/** Returns whether an instance was drained after its recent failure, as a failed pod is. No job finishes in that way. */
+export function hasClearedFailure({ failureSeries, vacancies }: Roster): boolean {
+  return failureSeries.some(({ failures }) => failures.some(({ id }) => vacancies.get(id)?.of.drain === 'other'));
+}
+
 /** Returns whether a vacancy makes its service partly down, or down. Every report uses this one rule. */
 export function isAlarming(
   { kind, of, isAdded }: Vacancy,

@@ -25,7 +25,7 @@ import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
-import { isGone, isLost, type Roster } from '../roster/roster.ts';
+import { hasClearedFailure, isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import { countingPreviews } from './previews.ts';
@@ -152,7 +152,8 @@ function isNotable(verdict: EnvironmentVerdict, roster?: Roster): boolean {
   const { serving, served_before = 0, starting, failure, vacancies = [] } = verdict;
   const failures = roster?.failureSeries.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
   const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
-  const isFinishedJob = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
+  const hasStopped = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
+  const isFinishedJob = hasStopped && !(roster && hasClearedFailure(roster));
   return Boolean(starting || failure) || (!isFinishedJob && (isLarge || failures >= severalFailures));
 }
 
