@@ -17,7 +17,7 @@ import {
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type RosterEntry, type Vacancy } from './roster.ts';
-import { togetherMs } from './serving-sites.ts';
+import { type CountsAsTwin, togetherMs } from './serving-sites.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
 export const maxExpectedPlaces = 1_000;
@@ -54,11 +54,8 @@ export type Input =
   | { readonly type: 'expect'; readonly atMs: number; readonly count: number; readonly revision: number }
   | { readonly type: 'time'; readonly atMs: number };
 
-/**
- * Returns whether an instance with another id seems to serve at the same site.
- * @param startedMs is given if the instances that have registered together with this time are no twins
- */
-export type HasTwin = (roster: Roster, occupant: Occupant, startedMs?: number) => boolean;
+/** Returns whether an instance with another id seems to serve at the same site. */
+export type HasTwin = (roster: Roster, occupant: Occupant, counts?: CountsAsTwin) => boolean;
 
 /** @returns the vacancy that an arrival has closed */
 export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | undefined {
@@ -71,7 +68,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
     case 'absence':
       if (input.hasServed) leave(roster, input, hasTwin); // Rule 2.
       dropDeadId(roster, input, hasTwin); // Rule 4.
-      if (!input.hasServed) follow(roster, input); // Rule 3.
+      if (!input.hasServed) follow(roster, input, hasTwin); // Rule 3.
       claim(roster, input.seen, hasTwin); // Rule 3.
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen); // Rule 7.
       break;
@@ -97,6 +94,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
 
 const isFailure = (seen: InstanceObservation): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
 const isDrained = ({ of }: RosterEntry): boolean => of.fate === 'drained';
+const isStopped = ({ of }: RosterEntry): boolean => of.fate === 'stopped';
 
 /** Rule 1: an instance that begins to serve closes a vacancy, or else is surplus, unless the service has just begun. */
 function arrive(roster: Roster, arrival: Arrival, hasTwin: HasTwin): Vacancy | undefined {
@@ -105,11 +103,18 @@ function arrive(roster: Roster, arrival: Arrival, hasTwin: HasTwin): Vacancy | u
   roster.last = undefined;
   roster.starters.delete(id);
   // The workers that have started together with this one are not its dead predecessors.
-  const vacancy = placeFor(roster, arrival, hasTwin, arrival.isWorker ? arrival.registeredAtMs : undefined);
+  const isPredecessor: CountsAsTwin = ({ registeredAtMs }) =>
+    !arrival.isWorker || Math.abs(arrival.registeredAtMs - registeredAtMs) >= togetherMs;
+  const vacancy = placeFor(roster, arrival, hasTwin, isPredecessor);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
-  if (note && (!isDrained(note) || note.of.id === id)) roster.notes.delete(note.of.id);
+  // The successor of a dead id replaces no stopped instance.
+  const isKept = note && (isDrained(note) || (isStopped(note) && hasTwin(roster, arrival, isPredecessor)));
+  if (note && (!isKept || note.of.id === id)) roster.notes.delete(note.of.id);
   // A dead id can pass its probe at its drained successor, and take its place. Rule 4 gives that place back.
   if (vacancy && isDrained(vacancy) && vacancy.of.id !== id) roster.notes.set({ of: vacancy.of });
+  // An instance that returns from a drain replaces no stopped one either.
+  else if (vacancy && note && isDrained(note) && isStopped(vacancy) && vacancy.of.site !== arrival.site)
+    roster.notes.set({ of: { ...vacancy.of, atMs } });
   if (vacancy) roster.close(vacancy);
   // After a failure, the old registration can pass its probe at its successor's address until it expires.
   else if (!arrival.isAlive && roster.failureSeries.length > 0 && hasTwin(roster, arrival))
@@ -120,12 +125,10 @@ function arrive(roster: Roster, arrival: Arrival, hasTwin: HasTwin): Vacancy | u
 }
 
 /** The order is fixed: the own id, the own site, and then the newest vacancy. */
-function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin, startedMs?: number): Vacancy | undefined {
+function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin, counts?: CountsAsTwin): Vacancy | undefined {
   if (roster.vacancies.size === 0) return undefined;
   // An instance that still seems to serve at this site has probably died, and will leave its own place soon.
-  return (
-    roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant, startedMs) ? undefined : roster.vacancies.newest())
-  );
+  return roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant, counts) ? undefined : roster.vacancies.newest());
 }
 
 /** Rule 2: an instance that stops serving uses up a surplus, or else opens a vacancy. */
@@ -146,7 +149,7 @@ function leave(roster: Roster, absence: Absence, hasTwin: HasTwin): void {
 const useSurplus = (roster: Roster, { atMs }: InstanceObservation): boolean => (roster.surplus.pop() ?? 0) > atMs;
 
 /** Rule 3: a vacancy follows what becomes of its instance. An instance without a vacancy is a starter, or gets a note. */
-function follow(roster: Roster, { seen: observed, heartbeatMs, isWorker, isEvicted }: Absence): void {
+function follow(roster: Roster, { seen: observed, heartbeatMs, isWorker, isEvicted }: Absence, hasTwin: HasTwin): void {
   const { id, fate, site } = observed;
   // A process that returns from a safe restart with a new id is ready, but still drained. A worker displaces no sibling.
   const isFree = (each: Vacancy): boolean => !(isWorker && isDrained(each));
@@ -163,6 +166,9 @@ function follow(roster: Roster, { seen: observed, heartbeatMs, isWorker, isEvict
   else if (seen.fate === 'starting') roster.starters.set({ of: seen });
   else if (heartbeatMs !== undefined && fate === 'drained')
     roster.notes.set({ of: before?.fate === 'drained' ? before : seen });
+  // Rule 4 needs the drain even after its stop, unless the instance that has replaced it serves at its site.
+  else if (before?.fate === 'drained' && fate === 'stopped' && seen.drain === 'other' && !hasTwin(roster, seen))
+    roster.notes.set({ of: { ...seen, atMs: before.atMs } });
   else if (before && isFailure(seen)) {
     // The first instance of a service is never an additional one.
     if (roster.usual === 0 && before.fate === 'starting') roster.open(vacancyAfter(undefined, seen));
@@ -254,10 +260,17 @@ function passVacancyToDrain(roster: Roster, absence: Absence, hasTwin: HasTwin):
   if (!isSilent(absence)) return false;
   const { seen, heartbeatMs } = absence;
   // The later drains are left for the processes that have died later.
-  const drained = roster.notes.oldest((note) => isDrained(note) && heartbeatMs <= note.of.atMs)?.of;
-  if (!drained || !(roster.notes.newestAt(seen.site, isDrained) || sharesSite(roster, seen, hasTwin))) return false;
-  roster.notes.delete(drained.id);
-  roster.open(vacancyAfter(undefined, drained));
+  const note = roster.notes.oldest((each) => (isDrained(each) || isStopped(each)) && heartbeatMs <= each.of.atMs);
+  if (!note) return false;
+  // A deployment that starts its new instance first also ends with a stop, so a stop needs the successor as evidence.
+  const mayBeSuccessor: CountsAsTwin = ({ registeredAtMs }) => isDrained(note) || registeredAtMs >= heartbeatMs;
+  const drainedTwin = roster.notes.newestAt(seen.site, (each) => isDrained(each) && mayBeSuccessor(each.of));
+  if (!drainedTwin && !sharesSite(roster, seen, hasTwin, mayBeSuccessor)) return false;
+  roster.notes.delete(note.of.id);
+  // A remaining surplus may have replaced the stopped instance. If it belongs to another dead id, that id needs the note.
+  const isReplaced = isStopped(note) && useSurplus(roster, seen);
+  if (isReplaced) roster.notes.set({ of: { ...note.of, atMs: seen.atMs } });
+  else roster.open(vacancyAfter(undefined, note.of));
   return true;
 }
 
@@ -266,8 +279,9 @@ function isSilent(absence: Absence): absence is Absence & { readonly heartbeatMs
 }
 
 /** Returns whether another id at the same site has a vacancy, or serves. */
-function sharesSite(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin): boolean {
-  return roster.vacancies.newestAt(seen.site, ({ of }) => of.id !== seen.id) !== undefined || hasTwin(roster, seen);
+function sharesSite(roster: Roster, seen: InstanceObservation, hasTwin: HasTwin, counts?: CountsAsTwin): boolean {
+  const isOther = ({ of }: Vacancy): boolean => of.id !== seen.id && (counts?.(of) ?? true);
+  return roster.vacancies.newestAt(seen.site, isOther) !== undefined || hasTwin(roster, seen, counts);
 }
 
 /** Rule 5: successive failures form a series, until a process with another version serves. */

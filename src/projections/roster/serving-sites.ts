@@ -16,6 +16,8 @@ interface Serving {
   readonly registeredAtMs: number;
 }
 
+export type CountsAsTwin = (other: Pick<Serving, 'registeredAtMs'>) => boolean;
+
 /** Says at which sites the instances of one service serve. It exists only while new instances look for vacancies. */
 export class ServingSites {
   readonly #listed: () => Iterable<InstanceHeader>;
@@ -29,17 +31,14 @@ export class ServingSites {
     this.#listed = listed;
   }
 
-  /** @param startedMs is given if the instances that have registered together with this time do not count */
-  hasOtherThan({ id, site = '' }: Occupant, startedMs = Number.POSITIVE_INFINITY): boolean {
-    const counts = ({ registeredAtMs }: Pick<Serving, 'registeredAtMs'>): boolean =>
-      Math.abs(startedMs - registeredAtMs) >= togetherMs;
+  hasOtherThan({ id, site = '' }: Occupant, counts: CountsAsTwin = () => true): boolean {
     if (this.#scans++ < maxScans) return this.#scan(id, site, counts);
     const own = (this.#byId ?? this.#buildIndex()).get(id);
     return this.#bySite.get(site)?.some((each) => each !== own && counts(each)) ?? false;
   }
 
   /** Parses only the addresses that contain the host of the site. */
-  #scan(id: string, site: string, counts: (instance: InstanceHeader) => boolean): boolean {
+  #scan(id: string, site: string, counts: CountsAsTwin): boolean {
     // A site that was replaced by its hash shows no host, and each address contains the empty text.
     const host = hostOfSite(site) ?? '';
     // Compiling a regular expression for each host would cost many times more than the scan of a small service.

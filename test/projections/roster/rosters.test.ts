@@ -247,6 +247,55 @@ test.each(['web/b', 'web/c'])('a dead id raises no alarm if %s is drained before
   expect(stage.verdict().vacancies).toBeUndefined();
 });
 
+/** The instance `d` starts while `a` dies. Then `b` is drained and stopped, before the silence of `a` is noticed. */
+function stopBesideDeadId(hostOfNewId: string) {
+  stage.start('web/d', { host: hostOfNewId });
+  stage.wait(1, 'web/a');
+  stage.drain('web/b');
+  stop('b');
+  stage.wait(1, 'web/a');
+  stage.lapse('web/a');
+}
+
+test('a scale-in beside a dead id raises no alarm, and hides no later crash', () => {
+  run('abc');
+  stopBesideDeadId('host-a');
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 3, vacancies: [{ fate: 'stopped' }] });
+  stage.crash('web/c');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 1, served_before: 3 });
+});
+
+test('a replacement beside a dead id leaves no surplus that would hide a crash', () => {
+  run('abc');
+  stage.start('web/e', { host: 'host-e' });
+  stopBesideDeadId('host-a');
+  stage.crash('web/c');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2, served_before: 3 });
+});
+
+test.each([
+  ['behind a load balancer', ['balancer', 'balancer', 'balancer'], 'balancer'],
+  ['beside its sibling', ['host-a', 'host-b', 'host-a'], 'host-d'],
+])('an instance that dies %s during a deployment raises the alarm', (_title, hosts, hostOfNewId) => {
+  for (const [at, host] of hosts.entries()) stage.start(`web/${'abc'[at]}`, { host });
+  stage.wait(day);
+  stopBesideDeadId(hostOfNewId);
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'a' } });
+});
+
+test('the end of a drain does not turn a scale-in into the failure of a dead id', () => {
+  run('abce');
+  stage.drain('web/b');
+  stop('b');
+  stage.start('web/d', { host: 'host-a' });
+  for (const isDrained of [true, false]) {
+    stage.drain('web/c', isDrained);
+    stage.wait(1, 'web/a');
+  }
+  stage.lapse('web/a');
+  expect(stage.verdict()).toMatchObject({ state: 'up', served_before: 4, vacancies: [{ instance: 'b' }] });
+});
+
 test('a peer behind a load balancer raises the alarm if it falls silent after the drain of a replaced instance', () => {
   for (const id of 'ab') stage.start(`web/${id}`, { host: 'balancer' });
   stage.wait(day);

@@ -9,7 +9,15 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
-import { graceMs, isAlarming, isGone, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
+import {
+  graceMs,
+  isAlarming,
+  isGone,
+  isLost,
+  type Roster,
+  type RosterEntry,
+  type Vacancy,
+} from '../../roster/roster.ts';
 import { countingProcesses } from './process-counts.ts';
 import type { Covers } from './scopes.ts';
 import type { Tally } from './tally.ts';
@@ -76,7 +84,7 @@ export function* findingShortage(
     alarming: failures.length === vacancies.length ? failures : yield* filtering(vacancies, raisesAlarm),
     failures,
     spare,
-    noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
+    noted: roster.notes.all().findLast((note) => isCovered(note) && isLost(note.of))?.of,
     starting:
       starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
     newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
