@@ -1,5 +1,6 @@
 /** Gives the search for causes what callers have reported: whom a service calls, and where those calls fail or work. */
 
+import { atMost } from '../../../shared/base/lazy-list.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { filtering, groupingBy } from '../../../shared/base/slices.ts';
 import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
@@ -7,7 +8,8 @@ import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
-import type { CallRecords } from '../verdict/call-past.ts';
+import { CallPast, type CallRecords } from '../verdict/call-past.ts';
+import { maxNames } from '../verdict/call-texts.ts';
 import type { CallFindings } from '../verdict/calls.ts';
 import { allReportsIn } from '../verdict/calls.ts';
 import type { Covers } from '../verdict/scopes.ts';
@@ -25,11 +27,29 @@ export class CallTrail {
     this.findings = findings;
   }
 
-  /** Returns the failing calls of a service, apart from those at instances that other callers report to work. */
+  /**
+   * Returns the failing calls of a service, apart from those at instances that other callers report to work. Failures that
+   * have spread to further instances come a second time, with that later beginning.
+   */
   *findingLinks(service: string, environment: Environment | undefined): Sliced<FailingLink[]> {
     const covers: Covers = (each) => isSame(each, environment);
     const links = yield* findingFailingLinks({ ...this.#records, findings: this.findings, covers }, service);
-    return links.filter(({ called }) => this.findings.get(called)?.some(({ role }) => role === 'fails'));
+    const failing = links.filter(({ called }) => this.findings.get(called)?.some(({ role }) => role === 'fails'));
+    const spread: FailingLink[] = [];
+    for (const link of failing) {
+      const sinceMs = yield* this.#findingSpreadMs(link);
+      if (sinceMs > link.sinceMs + currentMs) spread.push({ ...link, sinceMs });
+    }
+    return [...failing, ...spread];
+  }
+
+  /** Callers go around one bad instance. So their own trouble begins when the failures spread to its last sibling. */
+  *#findingSpreadMs({ called, callReports, sinceMs }: FailingLink): Sliced<number> {
+    const past = new CallPast(this.#records, called, callReports);
+    let spreadMs = sinceMs;
+    for (const id of atMost(new Set(callReports.map((each) => each.id)), maxNames))
+      spreadMs = Math.max(spreadMs, (yield* past.findingSteadyMs(id)) ?? 0);
+    return this.survivorsOf(callReports).length > 0 ? sinceMs : spreadMs;
   }
 
   /** Returns the services at which calls of a service have failed since a time, even if they have no instance any more. */
