@@ -30,6 +30,7 @@ const longStories: readonly string[] = [
   'restart-beside-bad-url.txt',
   'restart-long-cut.txt',
   'restart-long-failure.txt',
+  'short-cut-beside-new-start.txt',
   'silent-before-ready.txt',
   'slow-crash-loop.txt',
   'two-repairs.txt',
