@@ -23,6 +23,9 @@ const bytesPerFailure = 100;
 /** A label can have an id of 128 characters and a host name of 253. */
 const maxTextCharacters = 400;
 
+/** A longer list of dependencies is not kept, so only the history has it. */
+const maxDependencies = 32;
+
 /** Sites are only compared, so a longer one is replaced by its hash. */
 const maxSiteCharacters = 128;
 
@@ -43,6 +46,10 @@ export function withShortTexts(seen: InstanceObservation): InstanceObservation {
   };
 }
 
+export function withDependencies(seen: InstanceObservation, names: readonly string[] = []): InstanceObservation {
+  return names.length > 0 && names.length <= maxDependencies ? { ...seen, dependencies: names.map(shortText) } : seen;
+}
+
 export function shortFailure(failure: Failure): Failure {
   const { label, node, reason } = failure;
   return {
@@ -57,9 +64,11 @@ function shortText<Text extends string | undefined>(text: Text): Text {
   return (text && copyOf(text.slice(0, maxTextCharacters))) as Text;
 }
 
-export function bytesOfObservation({ id, version, label, site, host, failure }: InstanceObservation): number {
+export function bytesOfObservation(seen: InstanceObservation): number {
+  const { id, version, label, site, host, failure, dependencies } = seen;
   const texts = bytesOfText(label) + bytesOfText(site) + bytesOfText(host);
-  return bytesPerObservation + id.length + version.length + texts + bytesOfFailure(failure);
+  const names = dependencies?.reduce((sum, name) => sum + bytesOfText(name), 0) ?? 0;
+  return bytesPerObservation + id.length + version.length + texts + names + bytesOfFailure(failure);
 }
 
 export function bytesOfFailure(failure: Failure | undefined): number {

@@ -14,6 +14,7 @@ import {
   withFailure,
   withRecentFailures,
 } from './crash-loops.ts';
+import { withDependencies } from './footprint.ts';
 import type { InstanceObservation } from './observations.ts';
 import type { Occupant } from './places.ts';
 import { graceMs, isGone, isLost, lapseMs, memoryMs, type Roster, type RosterEntry, type Vacancy } from './roster.ts';
@@ -41,6 +42,7 @@ interface Absence {
   readonly isReplaced?: boolean;
   /** Its source has begun to delete it while it was unhealthy. */
   readonly isEvicted?: boolean;
+  readonly dependencies?: readonly string[] | undefined;
 }
 
 export type Input =
@@ -70,7 +72,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
       dropDeadId(roster, input, hasTwin); // Rule 4.
       if (!input.hasServed) follow(roster, input, hasTwin); // Rule 3.
       claim(roster, input.seen, hasTwin); // Rule 3.
-      if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen); // Rule 7.
+      if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input); // Rule 7.
       break;
     case 'listed': // Rule 3, for a roster that begins from the catalog.
       if (input.seen.fate === 'starting') roster.starters.set({ of: input.seen });
@@ -326,9 +328,10 @@ function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type
 }
 
 /** Rule 7 keeps the last minimum. An instance that leaves after a retirement does not bring it back. */
-function keepAsLast(roster: Roster, seen: InstanceObservation): void {
+function keepAsLast(roster: Roster, { seen, dependencies }: Absence): void {
+  const last = isLost(seen) ? withDependencies(seen, dependencies) : seen;
   const isRetired = roster.usual + roster.starters.size === 0 && !roster.last?.minUp;
-  roster.last = isRetired ? { ...seen, minUp: undefined } : seen;
+  roster.last = isRetired ? { ...last, minUp: undefined } : last;
 }
 
 /** Rule 7: time ends a departure, the wait for an awaited instance, a surplus and a series of failures. */

@@ -5,6 +5,7 @@ import { countText } from '../../../src/shared/model/verdict.ts';
 import { writeReason } from '../../../src/shared/replicated/causes/recorded-reasons.ts';
 import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { captureOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
+import { findingVerdict } from '../../harness/verdicts.ts';
 import { Stage } from './stage.ts';
 
 const day = 86_400;
@@ -51,6 +52,14 @@ test('the minimum outlives the last instance by seven days', () => {
   stage.wait(1);
   expect(overview().problems).toEqual([]);
   expect(captureOf(stage.state).rosters).toEqual([]);
+});
+
+test('a member without the history of a crash knows what the lost service has needed', () => {
+  run('a', { dependencies: ['db'] });
+  stage.crash('web/a');
+  const { catalog, rosters, position } = throughSnapshot(stage.state);
+  const records = { catalog, rosters, history: new Stage().history.recent, nowMs: position.wallMs };
+  expect(inOneGo(findingVerdict(records, 'db')).state).toBe('missing');
 });
 
 test('the overview names a long-running service that has vanished, and no finished job', () => {

@@ -18,7 +18,6 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import type { ReadonlyRosters } from '../../roster/rosters.ts';
-import { lastEventOf } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
@@ -29,6 +28,7 @@ import {
   type Environments,
   findingLostDependents,
   findingNeeds,
+  findLastLoss,
   isOutsideProduction,
   keyOfNeeds,
 } from './needs.ts';
@@ -226,15 +226,15 @@ export class Verdicts {
 
   /** Returns the environments that need the service. It skips the search if the answer cannot change a verdict. */
   *#findingNeeds(service: string, listed: ListedService | undefined, tallies: Tallies): Sliced<Environments> {
-    const { catalog, history } = this.#records;
+    const { catalog, rosters } = this.#records;
     const isEnding = [...tallies].some(
       ([key, { serving, terminating }]) => serving === 0 && terminating > 0 && !isPreview(key),
     );
     if (listed && !isEnding && !isOutsideProduction(listed)) return new Set();
     const needs = yield* findingNeeds(catalog, service);
     for (const dependent of listed ? [] : ((yield* this.findingLostDependents()).get(service) ?? [])) {
-      const last = lastEventOf(dependent, history);
-      if (last) needs.add(last.instance.registration.metadata.environment);
+      const last = findLastLoss(rosters.of(dependent));
+      if (last) needs.add(last.environment);
       if (slice.isOver()) yield;
     }
     return needs;

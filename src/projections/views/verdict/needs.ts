@@ -6,6 +6,8 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { InstanceObservation } from '../../roster/observations.ts';
+import { isLost, type Roster } from '../../roster/roster.ts';
 import { removalOf } from '../service-past.ts';
 import type { Records } from './index.ts';
 
@@ -121,12 +123,18 @@ export function* findingLostDependents({ catalog, rosters, history }: Records): 
   for (const dependent of rosters.notableServices()) {
     if (slice.isOver()) yield;
     if (beyondPreviews(catalog.service(dependent))) continue;
-    const [last] = rosters.of(dependent).flatMap((roster) => (roster.last && removalOf(roster.last, history)) ?? []);
+    const last = findLastLoss(rosters.of(dependent));
     if (!last) continue;
-    for (const name of last.instance.registration.metadata.dependencies ?? []) {
+    const names = last.dependencies ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
+    for (const name of names ?? []) {
       if (slice.isOver()) yield;
       if (name !== dependent) lost.set(name, (lost.get(name) ?? new Set<string>()).add(dependent));
     }
   }
   return lost;
+}
+
+/** Returns the last instance of a service if it has crashed or expired. */
+export function findLastLoss(rosters: readonly Roster[]): InstanceObservation | undefined {
+  return rosters.find(({ last }) => last && isLost(last))?.last;
 }
