@@ -23,9 +23,6 @@ const bytesPerFailure = 100;
 /** A label can have an id of 128 characters and a host name of 253. */
 const maxTextCharacters = 400;
 
-/** A longer list of dependencies is not kept, so only the history has it. */
-const maxDependencies = 32;
-
 /** Sites are only compared, so a longer one is replaced by its hash. */
 const maxSiteCharacters = 128;
 
@@ -46,8 +43,13 @@ export function withShortTexts(seen: InstanceObservation): InstanceObservation {
   };
 }
 
+/**
+ * Only the history has a longer list. The text adds nothing to the estimate, which must be the same in all releases. It fits
+ * into the estimate of a roster's `last`, whose other texts belong to a vacancy too.
+ */
 export function withDependencies(seen: InstanceObservation, names: readonly string[] = []): InstanceObservation {
-  return names.length > 0 && names.length <= maxDependencies ? { ...seen, dependencies: names.map(shortText) } : seen;
+  const dependencies = names.join(' ');
+  return dependencies && dependencies.length <= maxTextCharacters ? { ...seen, dependencies } : seen;
 }
 
 export function shortFailure(failure: Failure): Failure {
@@ -64,11 +66,9 @@ function shortText<Text extends string | undefined>(text: Text): Text {
   return (text && copyOf(text.slice(0, maxTextCharacters))) as Text;
 }
 
-export function bytesOfObservation(seen: InstanceObservation): number {
-  const { id, version, label, site, host, failure, dependencies } = seen;
+export function bytesOfObservation({ id, version, label, site, host, failure }: InstanceObservation): number {
   const texts = bytesOfText(label) + bytesOfText(site) + bytesOfText(host);
-  const names = dependencies?.reduce((sum, name) => sum + bytesOfText(name), 0) ?? 0;
-  return bytesPerObservation + id.length + version.length + texts + names + bytesOfFailure(failure);
+  return bytesPerObservation + id.length + version.length + texts + bytesOfFailure(failure);
 }
 
 export function bytesOfFailure(failure: Failure | undefined): number {

@@ -43,8 +43,8 @@ export interface InstanceObservation {
   readonly registeredAtMs: number;
   readonly lastSignMs: number;
   readonly minUp?: number | undefined;
-  /** Only a roster's `last` has these, and only if it was lost. A verdict needs them, and a history can lack the loss. */
-  readonly dependencies?: readonly string[] | undefined;
+  /** A roster's `last` has these names if it was lost, with spaces between them. A member's history can lack the loss. */
+  readonly dependencies?: string | undefined;
 }
 
 export function isRemoval({ type }: Pick<RegistryEvent, 'type'>): boolean {

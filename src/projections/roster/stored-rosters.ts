@@ -123,7 +123,7 @@ function isSeries({ version, sinceMs, failures }: Series): boolean {
 function checkedObservation(seen: InstanceObservation): InstanceObservation {
   const { id, version, fate, atMs, revision } = seen;
   check(isText(id) && isText(version) && fate in fates && isCount(atMs) && isCount(revision), 'instance');
-  check(seen.dependencies?.every(isText) ?? true, 'dependency');
+  check(isText(seen.dependencies ?? ''), 'list of dependencies');
   return withShortTexts(seen);
 }
 

@@ -125,7 +125,8 @@ export function* findingLostDependents({ catalog, rosters, history }: Records): 
     if (beyondPreviews(catalog.service(dependent))) continue;
     const last = findLastLoss(rosters.of(dependent));
     if (!last) continue;
-    const names = last.dependencies ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
+    const names =
+      last.dependencies?.split(' ') ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
     for (const name of names ?? []) {
       if (slice.isOver()) yield;
       if (name !== dependent) lost.set(name, (lost.get(name) ?? new Set<string>()).add(dependent));
