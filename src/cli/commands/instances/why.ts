@@ -8,6 +8,7 @@ import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
+import { writeWithLocalTimes } from '../../terminal/local-times.ts';
 import { type Column, paint, printable, renderData, renderTable, wrap } from '../../terminal/output.ts';
 
 interface WhyFlags extends ConnectionFlags {
@@ -21,7 +22,7 @@ const showTime = (time: string): string => formatLocalTime(time, Date.now());
 const columns: readonly Column<ShownRow>[] = [
   { title: 'TIME', value: ({ at, until = at }) => [...new Set([at, until].map(showTime))].join('–') },
   { title: 'SUBJECT', value: ({ subject }) => subject },
-  { title: 'BY', value: ({ actors = [] }) => formatList(actors, { most: 1 }) },
+  { title: 'BY', value: ({ actor, actors = actor ? [actor] : [] }) => formatList(actors, { most: 1 }) },
   { title: 'CHANGE', value: ({ text }) => text },
 ];
 
@@ -61,22 +62,24 @@ async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> 
         hint,
       );
     });
-  io.write((await renderData(explanation, flags.output)) ?? render(explanation, io));
+  io.write((await renderData(explanation, flags.output)) ?? renderExplanation(explanation, io));
 }
 
-function render(explanation: Explanation, io: CommandIo): string {
+export function renderExplanation(explanation: Explanation, io: CommandIo): string {
   const { summary, statements, began_at, ended_at, affected, leaders = [], more_changes_since: since } = explanation;
-  const [width, rows] = [widthOf(io), listRows(explanation)];
+  const width = widthOf(io);
+  const write = statements ? writeLocally : writeWithLocalTimes;
+  const rows = listRows(explanation).map((row) => ({ ...row, text: write(row) }));
   const lasted =
     began_at && ended_at && formatDuration((Date.parse(ended_at) - Date.parse(began_at)) / 1_000, 'compact');
   const details = [
     ['Began:', began_at && showTime(began_at)],
     ['Ended:', ended_at && `${showTime(ended_at)}${lasted ? `, after ${lasted}` : ''}`],
     ['Affected:', affected.join(', ')],
-    ...leaders.map((leader) => ['Leader:', writeLocally(leader)]),
+    ...leaders.map((leader) => ['Leader:', write(leader)]),
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
   const paragraphs = [
-    paint(wrap(printable(writeLocally(joinPhrases(statements ?? [summary]))), 0, width), 'bold', io.colour),
+    paint(wrap(printable(write(joinPhrases(statements ?? [summary]))), 0, width), 'bold', io.colour),
     details.join('\n'),
     rows.length > 0 && renderTable(columns, rows, io.colour, width),
     since && `More changes: chora-manifest history --since "${formatLocalTime(since)}"`,

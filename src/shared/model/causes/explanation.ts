@@ -163,7 +163,7 @@ export interface Explanation {
   readonly leaders?: readonly Leadership[] | undefined;
 }
 
-export type ShownRow = Pick<RecordedChange, 'at' | 'until' | 'subject' | 'actors' | 'text'>;
+export type ShownRow = Pick<RecordedChange, 'at' | 'until' | 'subject' | 'actors' | 'text'> & Pick<Fact, 'actor'>;
 
 /** Returns the rows of the table. Without changes, as from a member of an earlier release, the table shows the facts. */
 export function listRows({ changes, facts }: Explanation): readonly ShownRow[] {
