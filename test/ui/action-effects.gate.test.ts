@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import type { CheckRecord } from '../../src/shared/replicated/checks/checks.ts';
 import { nodeKey } from '../../src/shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { newRecord } from '../../src/state/registry/catalog/views.ts';
