@@ -107,6 +107,10 @@ export class InstanceTarget implements RestartTarget {
     return this.#process.leftovers;
   }
 
+  get lacksDrain(): boolean {
+    return this.#state.phase === 'unregistered';
+  }
+
   get minReturnMs(): number {
     return Math.max(this.#latest ? proofMsOf(this.#latest) : 0, this.#restart.stayUpMs);
   }

@@ -232,6 +232,8 @@ async function returnToUse(steps: Restart): Promise<Finished> {
       } catch (error) {
         if (isTemporary(error)) cause.noteOutage(error);
         else if (hasCode(error, 'service_not_found')) cause.note(`${target.label} is not registered`);
+        // Two runs can repair one instance, and the other run can take the drain between the last look and the end.
+        else if (isOfOtherRun(error) && target.lacksDrain) cause.note(`${target.label} is drained by another run`);
         else throw error;
       }
       await sleep(facilities, lookMs, deadline.signal);

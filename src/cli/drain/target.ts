@@ -70,6 +70,8 @@ export interface RestartTarget {
   readonly renewal: ReplacementProof;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
+  /** Whether the target was not registered at its turn, and the run has got no drain since. */
+  readonly lacksDrain?: boolean;
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
   readonly minReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */
