@@ -40,13 +40,6 @@ const since: Readonly<Record<string, Changes>> = {
       },
       {
         reason:
-          'Corrected: the verdicts of MCP, which are words for a model, called a service "up" that nothing checks.',
-        title: /^MCP/,
-        path: /\.(verdict|dependency_status\.[^.]+)$/,
-        when: ({ released = 'up', built }) => released === 'up' && upWithoutCheck.test(String(built)),
-      },
-      {
-        reason:
           'Replaced sentences: the table of changes now gives the facts that only name a change before an outage.',
         title: /why/i,
         path: /\.facts\.changes\b/,

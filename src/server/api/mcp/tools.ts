@@ -7,7 +7,7 @@ import { type DependencyGraph, findingRelated } from '../../../shared/model/depe
 import { findOnlyPreview, findPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { defaultCapabilityLimit } from '../../../shared/model/queries/queries.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
-import { serves, servingOf, verdictFor, verdictText } from '../../../shared/model/verdict.ts';
+import { serves, servingOf, verdictFor } from '../../../shared/model/verdict.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -23,7 +23,7 @@ import type { McpReader } from './reader.ts';
 import { copyAgeOf, otherRegions, unsearchedRegions } from './regions.ts';
 import { cutName, listOf, matchOf, maxItems, serviceOf, type ToolOutput, type ToolQuery } from './results.ts';
 import { listedStatuses, listServices, servicesPerPage } from './service-list.ts';
-import { verdictBeside } from './verdicts.ts';
+import { nameVerdict, verdictBeside } from './verdicts.ts';
 import { waitFor } from './waiting.ts';
 
 export interface AgentTool {
@@ -303,11 +303,13 @@ async function readDependencies(reader: McpReader, name: string, environment?: s
   const own = graph.services.find((each) => each.name === name)?.verdict;
   const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));
   const direct = found.filter((each) => each.direct).slice(0, maxItems);
+  const notChecked = direct.flatMap((each) => (each.verdict?.not_checked ? each.name : []));
   const down = found.filter(({ status, verdict }) => (verdict ? !serves(verdict) : !isTakenAsUp({ status })));
   return {
     dependency_status: Object.fromEntries(
-      direct.map((each) => [each.name, each.verdict ? verdictText(each.verdict) : each.status]),
+      direct.map((each) => [each.name, each.verdict ? nameVerdict(each.verdict) : each.status]),
     ),
+    ...(notChecked.length > 0 && { dependencies_not_checked: notChecked }),
     ...(down.length > 0 &&
       listOf('dependencies_down', down, ({ name, status, verdict, direct }) => ({
         service: name,

@@ -81,7 +81,7 @@ describe('beside instances that nothing checks', () => {
   it.each(Object.entries(unobserved))('each report on %s says so, and its status stays up', async (name, start) => {
     await start(name);
     const reports = await readReports(name);
-    for (const [report, text] of Object.entries(reports)) expect(text, report).toContain('not checked');
+    for (const [report, text] of Object.entries(reports)) expect(text, report).toMatch(/not[ _]checked/);
     for (const report of ['get', 'why', 'get_service']) expect(reports[report], report).toContain('none declared');
     expect(reports.why).not.toMatch(/is serving|no outage/);
     expect(await print('get', name, '--json')).toContain('"status": "up"');

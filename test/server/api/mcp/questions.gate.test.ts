@@ -95,7 +95,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
       {
         service: 'billing',
         status: 'up',
-        verdict: 'up (not checked)',
+        not_checked: true,
         description: 'Charges cards and refunds payments',
       },
     ]);
@@ -124,7 +124,8 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     const result = await ask('get_service', { service: 'checkout' });
     expect(result).toMatchObject({
       dependencies: ['billing', 'polyglot'],
-      dependency_status: { billing: 'up (not checked)', polyglot: 'down' },
+      dependency_status: { billing: 'up', polyglot: 'down' },
+      dependencies_not_checked: ['billing'],
       instances_omitted: 3,
     });
     expect(result.dependencies_down).toContainEqual({
