@@ -40,16 +40,16 @@ export interface MemberReader {
   askAgain(): Promise<Answer | null>;
 }
 
-/** The instances that have recently left the traffic. It is `null` if the member has not told which those are. */
-type Absent = (Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> & Gap) | null;
-
-interface Gap {
-  /**
-   * This is set if the history does not reach back to the cut, for example because the member has loaded a snapshot. It has
-   * the instances that the history does mention, before and after each change.
-   */
-  readonly onlyMentioned?: readonly WatchedRecord[];
+/** What the history says about the instances that have recently left the traffic. */
+interface Past extends Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> {
+  /** The list has every instance that the history mentions, before and after each change. */
+  readonly mentioned: readonly WatchedRecord[];
+  /** Whether the history does not reach back to the cut, for example because the member has loaded a snapshot. */
+  readonly hasGap: boolean;
 }
+
+/** It is `null` if the member has not sent its history. */
+type Absent = Past | null;
 
 export class AwaitedParts {
   readonly #facilities: Facilities;
@@ -74,7 +74,7 @@ export class AwaitedParts {
   async complete(
     cut: ClientPartition,
     target: string,
-    old: Answer,
+    old: Answer & { readonly confirmedAtMs: number },
     first: Answer,
     reader: MemberReader,
   ): Promise<{ readonly answer: Answer; readonly isAwaiting: boolean }> {
@@ -93,8 +93,10 @@ export class AwaitedParts {
       return { answer: fresh, isAwaiting: false };
     const nowMs = this.#facilities.monotonicMs();
     const awaited = absent && awaitedOf(absent, freshParts).filter((record) => nowMs < awaitedUntilMs(cut, record));
-    const isKept = (part: Part): boolean =>
-      isExplained(part, absent) ? Boolean(awaited?.some(part.isOf)) : nowMs < agentsDueAtMs(cut);
+    // An answer from the disk can be older than the part of the cut that this process has seen.
+    const isComplete = absent !== null && !absent.hasGap && Number.isFinite(old.confirmedAtMs);
+    const isKept = ({ isOf }: Part): boolean =>
+      isComplete || absent?.mentioned.some(isOf) ? Boolean(awaited?.some(isOf)) : nowMs < agentsDueAtMs(cut);
     const kept = lostOf(oldParts, freshParts).filter(isKept);
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
     const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);
@@ -118,15 +120,7 @@ export class AwaitedParts {
   }
 }
 
-/** Returns whether the history shows what has become of a lost part. Any other part may be lost only through silence. */
-function isExplained({ isOf }: Part, absent: Absent): boolean {
-  return absent !== null && (absent.onlyMentioned?.some(isOf) ?? true);
-}
-
-function awaitedOf(
-  { silent, drained, lastResorts, notUp }: NonNullable<Absent>,
-  fresh: readonly Part[],
-): readonly WatchedRecord[] {
+function awaitedOf({ silent, drained, lastResorts, notUp }: Past, fresh: readonly Part[]): readonly WatchedRecord[] {
   const isOut = ({ isOf }: Part): boolean => notUp.some(isOf) || drained.some(isOf);
   return lastResorts.length > 0 && fresh.every(isOut) ? [...silent, ...lastResorts] : silent;
 }
@@ -149,9 +143,9 @@ function absentIn(reply: Reply | null, cutWallMs: number): Absent {
   for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);
   const recordsOf = (fits: (change: PastChange) => boolean) =>
     [...latest.values()].filter(fits).map(({ record }) => record);
-  const hasGap = Date.parse(searched_back_to) > cutWallMs;
   return {
-    ...(hasGap && { onlyMentioned: changes.flatMap(({ record, before }) => [record, { ...record, ...before }]) }),
+    hasGap: Date.parse(searched_back_to) > cutWallMs,
+    mentioned: changes.flatMap(({ record, before }) => [record, { ...record, ...before }]),
     silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
     lastResorts: recordsOf(isLastResortAfter),
     notUp: recordsOf(({ type, record }) => !isTakenAsUp(record) && type !== 'deregistered' && type !== 'expired'),

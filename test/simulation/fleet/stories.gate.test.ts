@@ -18,6 +18,7 @@ const longStories: readonly string[] = [
   'broken-release-moves.txt',
   'call-once-a-minute.txt',
   'history-lacks-the-cut.txt',
+  'history-lacks-the-cut-after-reboot.txt',
   'mass-silence-grace.txt',
   'move-during-cut.txt',
   'node-problem-before-the-history.txt',
