@@ -1,4 +1,3 @@
-import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
 import { rejectFilters } from '../../shared/model/queries/query-parameters.ts';
 import type { WatchEvent } from '../../shared/model/results.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
@@ -7,7 +6,6 @@ import type { Environment, InstanceRecord } from '../../shared/replicated/record
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
-import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { warnOfRefusedView } from '../calls/warnings.ts';
 import { visibilityIn } from '../calls/watch-position.ts';
@@ -17,9 +15,9 @@ import { ChangeFeed, type RecordChange, type ViewChange } from './change-feed.ts
 import { CopyTimes } from './copy-times.ts';
 import { allInstances } from './lookups.ts';
 import { checkedEnvironment, ownFilterOf } from './own-environment.ts';
-import { ReportedRecords } from './reported-records.ts';
 import { Rotation } from './rotation.ts';
 import { type KeptTimes, ViewContents } from './view-contents.ts';
+import { againMs, ViewWatch, type WatchListener } from './view-watch.ts';
 
 /** A view serves for this long by default while no member can be reached. */
 const outageKeepMs = 24 * 3_600_000;
@@ -29,15 +27,6 @@ const outageKeepMs = 24 * 3_600_000;
  * registry refuses the watch.
  */
 const graceMs = 300_000;
-
-/** The pause before the view opens a new watch after the previous watch has failed. */
-const againMs = 500;
-
-/**
- * The watch gets at least this timeout, even if the caller waits for less. A member has half of it for its first
- * response.
- */
-const minWaitMs = 2_000;
 
 export interface FollowOptions {
   /**
@@ -94,8 +83,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly keepMs: number;
   readonly #graceMs: number;
   readonly #copyTimes = new CopyTimes();
-  readonly #reported = new ReportedRecords();
-  readonly #timeoutMs: number;
+  readonly #watch: ViewWatch;
   readonly #end = new AbortController();
   readonly #rotation: Rotation;
   readonly #feeds = new Set<ChangeFeed>();
@@ -111,10 +99,6 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #rejection: RegistryError | null = null;
   /** The revision of the instances that reads return; `null` until the first state has arrived. */
   #revision: number | null = null;
-  /** The revision at which a new watch resumes; `null` until a complete state has arrived. */
-  #position: number | null = null;
-  /** The visibility of the state that the view has. */
-  #visibility: string | undefined;
   #lastEventAtMs = 0;
   /** Since when the state may be out of date, on the client's clock; `null` while the watch works. */
   #staleSinceMs: number | null = null;
@@ -144,14 +128,14 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     if (unfiltered) unfiltered.#onChange = (name) => this.#contents.review(name);
     this.keepMs = keepMs;
     this.#graceMs = options.keepMs ?? graceMs;
-    this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(minWaitMs, waitMs));
+    this.#watch = new ViewWatch(calls, this.#contents.watched, waitMs);
     this.#signals = signal ? [signal, calls.closing] : [calls.closing];
     for (const each of this.#signals) {
       allowManyListeners(each);
       each.addEventListener('abort', this.#close);
     }
     if (this.#signals.some(({ aborted }) => aborted)) this.close();
-    else void this.#run();
+    else void this.#watch.run(this.#listen(), this.#end.signal);
   }
 
   get state(): ViewState {
@@ -392,29 +376,13 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     return new RegistryError('service_unavailable', why, { retryAfterSeconds: 1 });
   }
 
-  /** Keeps a watch open until the view is closed or has failed. The promise never rejects. */
-  async #run(): Promise<void> {
-    const { signal } = this.#end;
-    while (!signal.aborted) {
-      try {
-        if (this.#unfiltered) await this.#unfiltered.ready({ signal });
-        for await (const event of this.#calls.watch(this.#query(), {
-          signal,
-          timeoutMs: this.#timeoutMs,
-          knownVisibility: this.#visibility,
-          onInterrupted: (error) => this.#broken(error),
-        })) {
-          if (signal.aborted) return;
-          const events = this.#reported.take(event);
-          if (!events) break;
-          for (const each of events) this.#take(each);
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        if (!this.#survive(error)) return;
-      }
-      await sleep(this.#calls.facilities, againMs, signal);
-    }
+  #listen(): WatchListener {
+    return {
+      prepare: () => this.#unfiltered?.ready({ signal: this.#end.signal }),
+      take: (event) => this.#take(event),
+      interrupt: (error) => this.#broken(error),
+      survive: (error) => this.#survive(error),
+    };
   }
 
   /**
@@ -432,11 +400,6 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       this.#notify();
     }
     return true;
-  }
-
-  #query(): GroupedWatchQuery {
-    const start = this.#position === null ? { initial: true } : { from: this.#position };
-    return { ...this.#contents.watched, ...start, grouped: this.#reported.isComplete };
   }
 
   #broken(error?: unknown): void {
@@ -468,8 +431,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         this.#contents.addToState(event.record);
         return;
       case 'synced':
-        if (this.#visibility !== visibilityIn(event)) this.#awaited.forgetCut();
-        this.#visibility = visibilityIn(event);
+        if (this.#watch.visibility !== visibilityIn(event)) this.#awaited.forgetCut();
         this.#contents.completeState(this.#keptTimes());
         this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
         break;
@@ -507,7 +469,6 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   /** Notes that the view has all changes up to this revision, and is live. */
   #level(revision: number): void {
-    this.#position = revision;
     this.#revision = revision;
     this.#staleSinceMs = null;
     this.#refusal = null;
