@@ -74,7 +74,8 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     'answer-503': (unit) => unit.failCalls('503', forMs, share),
     'wrong-port': (unit) => unit.failCalls('wrong-port', forMs),
     'crash-loop': (unit) => {
-      unit.program = { ...unit.program, livesMs: release.livesMs };
+      // A crash loop must not cure a release that crashes sooner.
+      unit.program = { ...unit.program, livesMs: Math.min(unit.program.livesMs, release.livesMs) };
       unit.die('crashed');
       world.after(1_000, () => unit.start());
     },
