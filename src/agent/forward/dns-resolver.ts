@@ -146,6 +146,7 @@ export class DnsResolver {
           method: 'GET',
           target,
           headers: bearer(defaultToken()),
+          hasFallback: isKnown,
           bufferBytes: memoryLimits.answerBytes,
         }),
         isRepeatable: true,

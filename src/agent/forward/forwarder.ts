@@ -164,7 +164,8 @@ export class Forwarder {
         const outgoing = usual.request();
         // A remembered response must suit every later caller, so it is not compressed.
         const { 'accept-encoding': _, ...headers } = outgoing.headers ?? {};
-        return { ...outgoing, headers, bufferBytes: memoryLimits.answerBytes };
+        const hasFallback = waitMs === null && memory.recall(question) !== undefined;
+        return { ...outgoing, headers, hasFallback, bufferBytes: memoryLimits.answerBytes };
       },
     };
     const endsAtMs = facilities.monotonicMs() + (waitMs ?? 0);

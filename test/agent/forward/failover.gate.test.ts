@@ -1,9 +1,11 @@
 import type { ServerResponse } from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
+import { lateLookupLimits } from '../../../src/agent/forward/late-lookups.ts';
 import { laneSizes } from '../../../src/agent/forward/limits.ts';
 import { NoMemberError } from '../../../src/agent/member-link.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
-import { open, scriptedMember, startForwarder } from './bench.ts';
+import { queryOf } from '../../server/api/dns/dns-member.ts';
+import { askDns, open, scriptedMember, startForwarder } from './bench.ts';
 
 const never = () => {};
 const put = { method: 'PUT', body: '{}' };
@@ -129,6 +131,67 @@ describe('a forwarded request', () => {
       response.writeHead(status).end(text);
     };
     expect(await agent.send('/v1/kv/a')).toMatchObject({ status: 400, text: expect.stringContaining('MANIFEST_URL') });
+  });
+});
+
+describe('a member that is late with remembered lookups', () => {
+  type Agent = Awaited<ReturnType<typeof startForwarder>>;
+  const askByDns = ({ dnsPort }: Agent) => askDns(dnsPort, queryOf('web.service.consul'));
+  const askByHttp = (agent: Agent) => agent.send('/v1/health/service/web');
+
+  /** The highest bit of the third byte marks a DNS message as a response. */
+  const asResponse = (query: Buffer) => query.fill(0x80, 2, 3);
+
+  /** The member gives one response, and then collects the requests that it has not answered. */
+  async function startLateMember(ask: (agent: Agent) => Promise<unknown>) {
+    const member = await scriptedMember(({ url = '' }, response) =>
+      response.end(url.startsWith('/v1/dns-query') ? asResponse(queryOf('web.service.consul')) : '[]'),
+    );
+    const agent = await startForwarder([member]);
+    await ask(agent);
+    const late: ServerResponse[] = [];
+    member.handle = (_, response) => late.push(response);
+    return { member, agent, late };
+  }
+
+  async function startCrowdedMember() {
+    const started = await startLateMember(askByHttp);
+    const lookups = Array.from({ length: lateLookupLimits.count }, () => askByHttp(started.agent));
+    await vi.waitFor(() => expect(started.late).toHaveLength(lookups.length), patienceMs);
+    await started.agent.time.until(Promise.all(lookups));
+    return started;
+  }
+
+  test.each<[string, (agent: Agent) => Promise<unknown>]>([
+    ['DNS', askByDns],
+    ['HTTP', askByHttp],
+  ])('gets the next lookups over %s on the same connection', async (_, ask) => {
+    const { member, agent, late } = await startLateMember(ask);
+    for (let lookup = 0; lookup < 3; lookup++) {
+      await agent.time.until(ask(agent));
+      late.pop()?.end('[]');
+      await agent.time.pass(100);
+    }
+    expect(member.requests).toHaveLength(4);
+    expect(new Set(member.requests.map(({ socket }) => socket)).size).toBe(1);
+  });
+
+  test('gets no further connections for them, but one for a lookup that has no remembered answer', async () => {
+    const { member, agent, late } = await startCrowdedMember();
+    member.handle = (_, response) => response.end('["new"]');
+    const waiting = askByHttp(agent);
+    await agent.time.pass(1_000);
+    expect(member.requests).toHaveLength(1 + late.length);
+    expect((await agent.send('/v1/health/service/other')).text).toBe('["new"]');
+    late[0]?.end('[]');
+    expect((await waiting).text).toBe('["new"]');
+  });
+
+  test('gets new connections when the late lookups seem to be lost', async () => {
+    const { member, agent } = await startCrowdedMember();
+    member.handle = (_, response) => response.end('["new"]');
+    await agent.time.pass(lateLookupLimits.keepMs);
+    expect((await askByHttp(agent)).text).toBe('["new"]');
   });
 });
 
