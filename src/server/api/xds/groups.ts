@@ -8,6 +8,7 @@ import { conditionOf } from '../../../shared/replicated/conditions.ts';
 import { type Endpoint, endpointText } from '../../../shared/replicated/endpoints.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
+import { listOfferedInterfaces } from './offered-interfaces.ts';
 
 /** An address that may get calls. */
 export interface XdsCandidate extends Endpoint {
@@ -56,7 +57,8 @@ export function* findingCandidates(
     const { registration, maintenance, registeredAtMs, status, revision } = instance;
     const condition = conditionOf(instance);
     const choice = choiceOf(condition, 'xds');
-    const endpoint = choice !== never && isSelected(instance) && xdsEndpointOf(registration.interfaces, interfaceType);
+    const endpoint =
+      choice !== never && isSelected(instance) && xdsEndpointOf(listOfferedInterfaces(registration), interfaceType);
     if (!endpoint) continue;
     const weight = maintenance?.weight ?? defaultWeight;
     const { host, port } = endpoint;

@@ -13,6 +13,7 @@ import { isServing } from '../../../shared/replicated/conditions.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { withInterface, type XdsName } from './names.ts';
+import { listOfferedInterfaces } from './offered-interfaces.ts';
 
 /** Why the instances that a client may see give it no endpoint. */
 export interface Obstacle {
@@ -32,7 +33,7 @@ export function* findingObstacle(
   for (const instance of instances) {
     if (slice.isOver()) yield;
     if (!isSelected(instance)) continue;
-    const kind = xdsObstacleOf(instance.registration.interfaces, interfaceType);
+    const kind = xdsObstacleOf(listOfferedInterfaces(instance.registration), interfaceType);
     isInterfaceKnown ||= kind !== 'no_interface';
     if (kind === null || !isServing(instance)) continue;
     if (kind !== 'no_interface') return { kind };

@@ -6,6 +6,7 @@ import { type CallPolicy, commonPolicy, policyIn } from '../../../shared/model/x
 import { xdsEndpointOf } from '../../../shared/model/xds/endpoint.ts';
 import type { AssignmentOptions } from './assignments.ts';
 import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
+import { listOfferedInterfaces } from './offered-interfaces.ts';
 import { markOf } from './versions.ts';
 
 export interface RouteOptions
@@ -144,8 +145,9 @@ function viewOf(text: string, name: XdsName): ListingView<CallPolicy> {
       let policy: CallPolicy | undefined;
       for (const instance of instances) {
         if (slice.isOver()) yield;
-        const { interfaces, metadata } = instance.registration;
-        if (!isSelected(instance) || !xdsEndpointOf(interfaces, name.interfaceType)) continue;
+        const { metadata } = instance.registration;
+        if (!isSelected(instance) || !xdsEndpointOf(listOfferedInterfaces(instance.registration), name.interfaceType))
+          continue;
         policy = policy ? commonPolicy(policy, policyIn(metadata)) : policyIn(metadata);
         // No further instance can bring a setting back.
         if (policy.retries === undefined && policy.timeoutMs === undefined) break;

@@ -5,6 +5,8 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { grouping, type XdsCandidate } from '../../../../src/server/api/xds/groups.ts';
 import { parseXdsName } from '../../../../src/server/api/xds/names.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
+import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
+import { defaultCheckIdOf } from '../../../../src/shared/replicated/nodes/service-defaults.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { envoyNode, grpcInstance, serveXds } from './xds-client.ts';
 
@@ -40,6 +42,19 @@ test('a name selects an interface after a "#", and the interface gRPC without on
     'web#constructor': [],
     'web#': [],
   };
+  expect(await (await serve()).open(envoyNode).ask('assignment', Object.keys(expected)).nextPorts()).toEqual(expected);
+});
+
+test.each([
+  ['http', 'REST'],
+  ['grpc', 'gRPC'],
+] as const)('a service keeps the interface TCP when it gets a default %s check', async (kind, type) => {
+  const node = { name: 'host-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
+  const Name = `rate-${kind}`;
+  const check = { id: defaultCheckIdOf(Name), name: 'default', notes: '', kind, output: '', of_node: false };
+  const hosted = toHostedRegistration({ node, service: { Name, Port: 7 }, checks: [{ ...check, status: 'passing' }] });
+  await running.member.registry.compat.registerHosted(hosted, {});
+  const expected = { [`${Name}#TCP`]: [[7]], [`${Name}#${type}`]: [[7]] };
   expect(await (await serve()).open(envoyNode).ask('assignment', Object.keys(expected)).nextPorts()).toEqual(expected);
 });
 
