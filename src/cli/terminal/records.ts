@@ -1,3 +1,4 @@
+import { groupBy } from '../../shared/base/groups.ts';
 import { hasOwnHeartbeats, isNotChecked, noneDeclared, notChecked } from '../../shared/model/checks/not-checked.ts';
 import { localDatacenter } from '../../shared/replicated/datacenters.ts';
 import { minUpOf } from '../../shared/replicated/drains/min-up.ts';
@@ -5,7 +6,7 @@ import { isFurther } from '../../shared/replicated/environment-names.ts';
 import { defaultWeight } from '../../shared/replicated/maintenance.ts';
 import { nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { isDefaultCheck, keysFromDefaults } from '../../shared/replicated/nodes/service-defaults.ts';
-import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkProblem } from './checks.ts';
 import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
 
@@ -116,15 +117,22 @@ const datacenterColumn: Column<InstanceRecord> = {
   value: ({ datacenter }) => datacenter ?? localDatacenter,
 };
 
+/** The narrow table shows the environments if one is a further environment, or if a service runs in several. */
+function needsEnvironmentColumn(records: readonly InstanceRecord[]): boolean {
+  const environmentOf = ({ metadata }: InstanceRecord) => metadata?.environment ?? assumedEnvironment;
+  if (records.some((record) => isFurther(environmentOf(record)))) return true;
+  const services = [...groupBy(records, ({ name }) => name).values()];
+  return services.some((instances) => new Set(instances.map(environmentOf)).size > 1);
+}
+
 /**
  * The columns for `permanent`, copies, sources, nodes, minimums, candidates, checks and defaults appear only if an instance has
- * a value for them. The source of a copy does not count, because it equals the region. The narrow table shows the environment
- * only if an instance is in a further one.
+ * a value for them. The source of a copy does not count, because it equals the region.
  */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
     ...(isWide ? wideColumns : columns),
-    ...(!isWide && records.some(({ metadata }) => isFurther(metadata?.environment)) ? [environmentColumn] : []),
+    ...(!isWide && needsEnvironmentColumn(records) ? [environmentColumn] : []),
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
     ...(records.some(({ datacenter }) => datacenter) ? [datacenterColumn] : []),
     ...(records.some(({ source, datacenter }) => source && !datacenter) ? [sourceColumn] : []),

@@ -31,6 +31,13 @@ async function registryWith(instances: Readonly<Record<string, Environment>>) {
   };
 }
 
+test('get and list show the environments of a service that runs in several', async () => {
+  const { command } = await registryWith({ 'db/p': 'production', 'db/s': 'staging', 'web/p': 'production' });
+  for (const line of ['get db', 'list db'])
+    expect((await command(line)).out).toMatch(/ENVIRONMENT .*\ndb +p .* production .*\ndb +s .* staging .*\n$/);
+  expect((await command('get web')).out).not.toContain('ENVIRONMENT');
+});
+
 test('list and watch show the further environments, and get and wait only if they name one', async () => {
   const { command } = await registryWith({ 'db/s': 'staging', 'db/pr': preview, 'web/qa': 'staging-qa' });
   expect((await command('list db')).out).toMatch(
