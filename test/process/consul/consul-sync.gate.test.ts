@@ -94,9 +94,9 @@ describe.skipIf(!consulProgram)('sync consul', () => {
     expect(revisions(await read('services?source=all'))).toEqual(revisions(before));
 
     vi.stubEnv('CONSUL_HTTP_TOKEN', master);
-    expect((await command('import', 'consul', consul.url)).err).toContain(
-      'db on 10.0.0.1: The source all already has it.',
-    );
+    expect((await command('import', 'consul', consul.url)).err.match(/.*source all.*/g)).toEqual([
+      expect.stringMatching(/^warning: The import skips the instances that the source all already has \(2\): .*"db"/),
+    ]);
     expect(await read('services/db/instances')).toHaveLength(1);
     const entry = JSON.stringify({ name: 'db', id: before[0].id, interfaces: { TCP: 'localhost:1' } });
     for (const flags of [[], ['--dry-run']]) {

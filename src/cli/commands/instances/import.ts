@@ -1,5 +1,6 @@
 import { Argument } from 'commander';
 import { z } from 'zod';
+import { append } from '../../../shared/base/groups.ts';
 import { type HealthEntry, healthEntries } from '../../../shared/consul/imported.ts';
 import { serversService } from '../../../shared/consul/members-alias.ts';
 import { type ConsulApi, exampleConsulUrl, readBody } from '../../../sync/consul/consul-api.ts';
@@ -61,10 +62,14 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   // A token for some services or environments copies what it may. Without any right to write, the import stops at once.
   const onForbidden = !flags.dryRun && (await mayWrite(manifest)) ? noteForbidden : undefined;
   const followed = await followedAmong(entries, manifest);
+  const bySource = new Map<string | undefined, ImportOutcome[]>();
   for (const entry of entries) {
     const source = followed.get(entry);
-    if (source) copies.push(notCopied(entry, 'skipped', `The source ${source} already has it.`));
-    else copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden));
+    const copy = source
+      ? notCopied(entry, 'skipped', `The source ${source} already has it.`)
+      : await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden);
+    copies.push(copy);
+    append(bySource, source, copy);
   }
   io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
   const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest) : null;
@@ -73,7 +78,7 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
     io.writeError(`${flags.dryRun ? 'Would copy' : 'Copied'} keys ${printable(namesText(keys.copied))}.\n`);
   }
   const warnings = [
-    ...warningsAbout(copies, flags),
+    ...warningsAbout(bySource, flags),
     ...(keys?.warnings ?? []),
     ...(await leftoversIn(consul, entries)),
   ];
@@ -115,9 +120,21 @@ const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
   { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
 ];
 
-function* warningsAbout(copies: readonly ImportOutcome[], { validFor, dryRun }: ImportFlags): Generator<string> {
-  if (copies.length === 0)
+/**
+ * The instances of a source share one warning, because a move from Consul skips all instances on purpose.
+ * @param bySource the outcomes by the source that has their instance. The key `undefined` has all other outcomes.
+ */
+function* warningsAbout(
+  bySource: ReadonlyMap<string | undefined, readonly ImportOutcome[]>,
+  { validFor, dryRun }: ImportFlags,
+): Generator<string> {
+  if (bySource.size === 0)
     yield 'Consul shows no services. It hides the services that CONSUL_HTTP_TOKEN must not read.';
+  for (const [source, skipped] of bySource) {
+    if (source === undefined) continue;
+    yield `The import skips the instances that the source ${source} already has ${namesText(skipped.map(({ id }) => id))}.`;
+  }
+  const copies = bySource.get(undefined) ?? [];
   for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);
   if (copies.some(({ status_only }) => status_only.length > 0)) {
     yield `A copied status becomes critical after ${validFor}, unless you repeat the import.`;
