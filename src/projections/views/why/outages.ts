@@ -4,7 +4,7 @@ import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
 import { isReached } from '../../../shared/model/selector/reach.ts';
 import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { inReportOrder } from '../verdict/needs.ts';
 import type { Covers } from '../verdict/scopes.ts';
@@ -32,6 +32,8 @@ export interface Outage {
   readonly isPartial: boolean;
   /** It is set if only the instances of this environment were considered. */
   readonly environment: Environment | undefined;
+  /** It is set if several environments were considered, and only this one has lost instances. */
+  readonly confinedTo?: Environment | undefined;
   /** The loss that explains the outage best. */
   readonly loss: Loss;
   /** The losses of all instances that did not serve when the outage began, oldest first. */
@@ -91,7 +93,10 @@ export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced
     const found = yield* findingFor(each);
     if (found.outage && isMoreTelling(found.outage, best.outage)) best = found;
   }
-  return best;
+  const named = new Set([...environments].map((each) => each ?? assumedEnvironment));
+  if (!best.outage?.isPartial || named.size < 2) return best;
+  const struck = new Set(best.outage.losses.map(({ instance }) => environmentOf(instance) ?? assumedEnvironment));
+  return struck.size === 1 ? { ...best, outage: { ...best.outage, confinedTo: [...struck][0] } } : best;
 }
 
 /** Returns whether the outage of one environment answers the question better than the best outage so far. */

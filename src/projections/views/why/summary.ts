@@ -49,7 +49,7 @@ export interface Story extends RegistryFacts, Guesses, Pick<OutageSurroundings, 
  * @param named the environment that the answer has named already
  */
 export function periodOf(outage: Outage, searchedMs: number, named: string | undefined): Phrase {
-  const { isPartial, environment, begin, end, loss, laterFailure } = outage;
+  const { isPartial, environment = outage.confinedTo, begin, end, loss, laterFailure } = outage;
   // A drained instance that stayed registered, and did not fail, was not down.
   const hasStayed = !loss.removal || (end !== undefined && loss.removal.revision > end.revision);
   const state = isPassing(loss) ? 'unknown' : loss.kind === 'drain' && hasStayed && !laterFailure ? 'draining' : 'down';
