@@ -56,9 +56,13 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     'How much later than planned a timer ran',
     seconds,
   );
-  readonly #expiries = this.#counter('manifest_expiries_total', 'Instances whose heartbeats stopped', {
-    to: ['unhealthy', 'removed'],
-  });
+  readonly #expiries = this.#counter(
+    'manifest_expiries_total',
+    'Instances whose heartbeats stopped or whose check failed',
+    {
+      to: ['unhealthy', 'removed'],
+    },
+  );
   readonly #reportErrors = this.#counter(
     'manifest_report_errors_total',
     'Errors in a part that only feeds reports, after which that part began again',
