@@ -10,7 +10,7 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
-import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
+import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
@@ -78,10 +78,14 @@ function describeChange(event: RegistryEvent, replaced: Instance, removal?: Regi
   }
   if (replaced.leaseId === instance.leaseId)
     return describeState(instance, replaced) ?? describeUpdate(event, replaced);
-  // A process that was only cut off registers again too, and so does the agent of a node that has kept running.
-  const mayHaveRun = removal ? removal.type === 'expired' : !isTakenAsUp(replaced) || replaced.presumed;
-  const isRestart = !mayHaveRun && !isNodeInstance(instance.registration);
-  return { kind: 'restart', words: isRestart ? 'restarted' : 'registered again' };
+  return { kind: 'restart', words: showsRestart(instance, replaced, removal) ? 'restarted' : 'registered again' };
+}
+
+/** A process that was only cut off registers again too. A host agent does so after a move from Consul or a change of its files. */
+function showsRestart({ registration }: Instance, replaced: Instance, removal?: RegistryEvent): boolean {
+  if (isNodeInstance(registration) || registration.source !== replaced.registration.source) return false;
+  if (removal) return removal.type !== 'expired';
+  return isTakenAsUp(replaced) && !replaced.presumed && nodeNameOf(registration) === undefined;
 }
 
 /** If one event changes several of these values, the first of them describes it. */

@@ -1,8 +1,9 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import type { Cause } from '../../../../src/shared/model/causes/explanation.ts';
 import { sourcePutOf } from '../../../../src/shared/model/sources/instance-puts.ts';
+import { nodeKey } from '../../../../src/shared/replicated/nodes/nodes.ts';
 import type { ChangeSourceCommand } from '../../../../src/shared/replicated/sources/source-commands.ts';
 import { defaultSourceTimes, type SourceInstance } from '../../../../src/shared/replicated/sources/sources.ts';
 import { Incidents } from '../../../harness/incidents.ts';
@@ -61,6 +62,33 @@ test('names the source that reported an instance as unhealthy, removed it or dra
   stage.pass(3_600_000);
   put({ draining: true });
   await expectWhy('drain', 'was drained by source prod');
+});
+
+describe('a host that moves from a source to a host agent', () => {
+  const startOnHost = (id: string, more = {}) =>
+    stage.start(`pay/${id}`, { host: '10.0.1.1', [nodeKey]: 'h1', ...more });
+
+  function move(...ids: readonly string[]): void {
+    const copies = ids.map((id) => ({
+      ...registration('pay', `prod-${id}`),
+      interfaces: { REST: 'http://10.0.1.1:80' },
+    }));
+    change({ puts: copies.map((copy) => sourcePutOf('prod', copy, {})) });
+    stage.start('pay/other', { host: '10.0.1.2' });
+    stage.wait(300);
+    change({ removals: copies.map(({ name, id }) => ({ name, id })) });
+    stage.wait(5);
+    for (const id of ids) startOnHost(id);
+  }
+
+  test('has not restarted its process, and neither has an agent that sends a changed definition', async () => {
+    move('a');
+    startOnHost('a', { min_up: 1 });
+    stage.crash('pay/other');
+    const rows = ((await stage.why('pay')).changes ?? []).map(({ text }) => text).join('\n');
+    expect(rows).toContain('registered again');
+    expect(rows).not.toContain('restarted');
+  });
 });
 
 test('reports that the source was not renewed, and not that the instance failed', async () => {
