@@ -33,7 +33,9 @@ test('the defaults work with a member of 0.7.0', async () => {
 
   await Promise.all(hosts.map((host) => host.stop('rate', 'SIGKILL')));
   await untilPassing(second, 0);
-  await follow(first, whyCaller);
+  // The member words the summary, and 0.7.0 has its sentences in another order than the guide.
+  const { output } = await first.shell(whyCaller?.line ?? 'false');
+  expect(output).toContain('Its dependency rate is down.');
 });
 
 const services = [
