@@ -109,8 +109,9 @@ function arrive(roster: Roster, arrival: Arrival, hasTwin: HasTwin): Vacancy | u
     !arrival.isWorker || Math.abs(arrival.registeredAtMs - registeredAtMs) >= togetherMs;
   const vacancy = placeFor(roster, arrival, hasTwin, isPredecessor);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
-  // The successor of a dead id replaces no stopped instance.
-  const isKept = note && (isDrained(note) || (isStopped(note) && hasTwin(roster, arrival, isPredecessor)));
+  // The successor of a dead id replaces no other instance.
+  const isOfOther = note && (isStopped(note) || (note.of.fate === 'unhealthy' && note.of.site !== arrival.site));
+  const isKept = note && (isDrained(note) || (isOfOther && hasTwin(roster, arrival, isPredecessor)));
   if (note && (!isKept || note.of.id === id)) roster.notes.delete(note.of.id);
   // A dead id can pass its probe at its drained successor, and take its place. Rule 4 gives that place back.
   if (vacancy && isDrained(vacancy) && vacancy.of.id !== id) roster.notes.set({ of: vacancy.of });

@@ -10,6 +10,7 @@ import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
+import { togetherMs } from '../../roster/serving-sites.ts';
 import type { Covers } from './scopes.ts';
 import { canHaveSurplusIds, groupIds } from './surplus-ids.ts';
 
@@ -53,6 +54,36 @@ export function* countingProcesses(covered: Covered): Sliced<Pick<Roster, 'servi
   const surplus = Math.max(0, roster.surplus.length - recentRepeats);
   const lacking = registered.size - serving.size + departed;
   return { serving: serving.size, usual: serving.size + Math.max(0, lacking - surplus) };
+}
+
+/**
+ * A failure that uses up a surplus leaves no vacancy. Returns a vacancy for each failed process whose surplus was only a
+ * further id of another process, so that no new process can have replaced it.
+ * @param spare the ids of the unhealthy instances that have left no vacancy
+ */
+export function* findingHiddenFailures(covered: Covered, spare: readonly string[]): Sliced<Vacancy[]> {
+  const { listed, roster } = covered;
+  const noted = spare.flatMap((id) => roster.notes.get(id)?.of ?? []).filter(({ fate }) => fate === 'unhealthy');
+  const [first] = noted;
+  if (!first || !canHaveSurplusIds(listed)) return [];
+  const surplusIds = groupIds(listed);
+  const lost = new Map(noted.map((of) => [surplusIds.get(of.id) ?? of.id, of]));
+  // For each serving process, this is when its oldest serving id has registered.
+  const startedMs = new Map<string, number>();
+  let repeats = 0;
+  for (const row of surplusIds.size > 0 ? listed.headers() : []) {
+    if (slice.isOver()) yield;
+    if (!servesIn(covered, row)) continue;
+    const process = surplusIds.get(row.registration.id) ?? row.registration.id;
+    const otherMs = startedMs.get(process);
+    if (otherMs !== undefined && first.atMs < Math.max(otherMs, row.registeredAtMs) + graceMs) repeats++;
+    startedMs.set(process, Math.min(otherMs ?? row.registeredAtMs, row.registeredAtMs));
+    lost.delete(process);
+  }
+  const newSinceMs = Math.max(first.atMs - graceMs, first.registeredAtMs + togetherMs);
+  const newcomers = [...startedMs.values()].filter((atMs) => atMs >= newSinceMs).length;
+  const unreplaced = [...lost.values()].slice(newcomers, newcomers + repeats);
+  return unreplaced.map((of) => ({ kind: 'failure', sinceMs: of.atMs, of }));
 }
 
 /** Returns whether so many sites serve that they certainly have half of the processes. It reads no further. */

@@ -18,7 +18,7 @@ import {
   type RosterEntry,
   type Vacancy,
 } from '../../roster/roster.ts';
-import { countingProcesses } from './process-counts.ts';
+import { countingProcesses, findingHiddenFailures } from './process-counts.ts';
 import type { Covers } from './scopes.ts';
 import type { Tally } from './tally.ts';
 
@@ -71,17 +71,20 @@ export function* findingShortage(
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
   };
-  const processes = listed && (yield* countingProcesses({ listed, roster, vacancies, covers, nowMs }));
+  const covered = listed && { listed, roster, vacancies, covers, nowMs };
+  const processes = covered && (yield* countingProcesses(covered));
   const raisesAlarm = (vacancy: Vacancy): boolean => isAlarming(vacancy, processes ?? counts);
   const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
   const isSpare = (id: string): boolean => !roster.vacancies.get(id) && !hasTime(roster.starters.get(id));
   const spare = yield* filtering(tally.unhealthy, isSpare);
   const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
-  const additional = listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : [];
+  const hidden = covered && failures.length === 0 ? yield* findingHiddenFailures(covered, spare) : [];
+  const additional =
+    listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : hidden;
   return {
     usual: counts.usual + additional.length,
     vacancies: [...additional, ...vacancies],
-    alarming: failures.length === vacancies.length ? failures : yield* filtering(vacancies, raisesAlarm),
+    alarming: hidden.concat(failures.length === vacancies.length ? failures : yield* filtering(vacancies, raisesAlarm)),
     failures,
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isLost(note.of))?.of,
