@@ -127,11 +127,16 @@ function arrive(roster: Roster, arrival: Arrival, hasTwin: HasTwin): Vacancy | u
   return vacancy;
 }
 
-/** The order is fixed: the own id, the own site, and then the newest vacancy. */
+/**
+ * The order is fixed: the own id, the own site, that site without its node, and then the newest vacancy. A copy from Consul
+ * has no node, so its process gets another site when a host agent takes over.
+ */
 function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin, counts?: CountsAsTwin): Vacancy | undefined {
   if (roster.vacancies.size === 0) return undefined;
+  const ofCopy = { id: occupant.id, site: occupant.site?.split(' ', 2).join(' ') };
+  const own = roster.vacancies.own(occupant) ?? roster.vacancies.own(ofCopy);
   // An instance that still seems to serve at this site has probably died, and will leave its own place soon.
-  return roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant, counts) ? undefined : roster.vacancies.newest());
+  return own ?? (hasTwin(roster, occupant, counts) ? undefined : roster.vacancies.newest());
 }
 
 /** Rule 2: an instance that stops serving uses up a surplus, or else opens a vacancy. */
