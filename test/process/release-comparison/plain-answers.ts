@@ -24,7 +24,10 @@ function metricsIn(text: string): Record<string, string> {
 
 /** `why` omits a fact that another environment has in the same words, so the clock decides whether a dated fact repeats. */
 function withoutRepeats(facts: readonly Answer['body'][]): Answer['body'][] {
-  const texts = facts.map(({ text }) => text.replace(/\d{4}-[\d-]+T[\d:]+Z/g, ''));
+  // The words after the version of a release differ between the builds, and must not decide whether it repeats.
+  const texts = facts.map(({ kind, text }) =>
+    kind === 'release' ? text.split(' ', 2).join(' ') : text.replace(/\d{4}-[\d-]+T[\d:]+Z/g, ''),
+  );
   return facts.filter((_, at) => texts.indexOf(texts[at]) === at);
 }
 
