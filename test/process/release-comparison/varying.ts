@@ -39,6 +39,7 @@ const varying: readonly Pattern[] = [
     path: /^headers\.x-(manifest-staleness-ms|consul-lastcontact)$|\.copy_age(_seconds)?$/,
   },
   { reason: 'the age of a source', path: /\.sources\[\]\.age$/ },
+  { reason: 'the age of the source that a request names', title: /source/i, path: /^body(\.source)?\.age$/ },
   { reason: 'the time that a lease has left', path: /\.ask_again_ms\[\]$/, when: areClose },
   { reason: 'the random id of an invitation', title: /invit/i, path: /^body(\.invitations\[\])?\.id$/ },
   {
