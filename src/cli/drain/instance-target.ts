@@ -83,6 +83,8 @@ export class InstanceTarget implements RestartTarget {
   #state: InstanceState = { phase: 'waiting', claim: 'nothing' };
   /** Whether a killed process had left ids at the latest turn. */
   #hadPredecessors = false;
+  /** Whether the run must end a drain that it has only taken over. */
+  #mustReturn = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {
     this.#restart = restart;
@@ -269,7 +271,10 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async isNeeded(): Promise<boolean> {
-    if (!tookOutOfUse(this.#state.claim)) return false;
+    if (!tookOutOfUse(this.#state.claim)) {
+      this.#mustReturn = await this.#purpose.mustReturn(async () => this.#readingOf(await this.#process.find()));
+      return this.#mustReturn;
+    }
     const { instances } = await this.#read();
     const assumed = this.#latest && this.#state.claim === 'spare' ? [this.#latest] : [];
     return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], this.#restart.request);
@@ -300,11 +305,12 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async takeBack(): Promise<boolean> {
-    const isBackInUse = tookOutOfUse(this.#state.claim);
-    if (this.#state.claim === 'nothing') return false;
-    await this.finish('cancel').catch((error: unknown) => {
+    const isBackInUse = tookOutOfUse(this.#state.claim) || this.#mustReturn;
+    if (this.#state.claim === 'nothing' && !isBackInUse) return false;
+    await this.finish(this.#mustReturn ? undefined : 'cancel').catch((error: unknown) => {
       if (!hasCode(error, 'service_not_found')) throw error;
     });
+    this.#mustReturn = false;
     this.#waitWith('nothing');
     return isBackInUse;
   }

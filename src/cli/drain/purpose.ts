@@ -27,6 +27,11 @@ function seemsToWork({ record, instances }: TargetReading): boolean {
   return instances.some((each) => each.id === record.id && isGuarded({ ...each, draining: undefined }));
 }
 
+/** Returns whether an instance has had the same registration and the same results of its checks since before a time. */
+function hasRunSince({ registered_at, checks = [] }: InstanceRecord, at = ''): boolean {
+  return [registered_at, ...checks.map(({ since }) => since)].every((each) => Date.parse(each) < Date.parse(at));
+}
+
 /** Whether the restart of one instance is planned work or a repair. Planned work never becomes a repair. */
 export class Purpose {
   readonly #context: TargetContext;
@@ -38,6 +43,9 @@ export class Purpose {
   #found = { isInUse: false, repairsCalls: false };
   /** The read at which superseded instances began to hold the run back. A long wait must not rely on old heartbeats. */
   #doubt: { readonly instances: readonly InstanceRecord[]; readonly untilMs: number } | undefined;
+
+  /** Whether the latest attempt has found the drain of an earlier run that has never touched the working process. */
+  #isUntouched = false;
 
   constructor(context: TargetContext) {
     this.#context = context;
@@ -72,6 +80,7 @@ export class Purpose {
     // If about half of the calls fail, the alarm comes and goes, although the failures stay the same.
     const hadFailures = this.#began.hadAlarm || report.hasFailedSince(record.id, this.#began.at);
     this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls: hasAlarm && hadFailures };
+    this.#isUntouched = seemsToWork(seen) && hasRunSince(record, report.restartingSince(record.id));
     await this.#guard(seen, report, this.#state.kind === 'planned');
     if (!record.draining && (!this.#found.isInUse || this.#found.repairsCalls)) await this.#guardRepair(seen, report);
   }
@@ -83,6 +92,16 @@ export class Purpose {
   async guardCommand(seen: TargetReading): Promise<void> {
     const report = await this.#reportOn(seen);
     if (report) await this.#guard(seen, report, this.#state.kind === 'planned' && this.#state.wasInUse);
+  }
+
+  /**
+   * Returns whether the alarms of callers leave no room for a drain that the run has taken over. To wait with that drain
+   * would also block the repair of the failing instances, so the instance must return to use.
+   */
+  async mustReturn(read: () => Promise<TargetReading | undefined>): Promise<boolean> {
+    const seen = this.#isUntouched ? await read() : undefined;
+    const report = seen && seemsToWork(seen) && (await this.#reportOn(seen));
+    return report ? report.failing.length > 0 && !hasRoom(this.#callers.count(seen, report)) : false;
   }
 
   /** Returns `undefined` if no minimum applies to the run. */

@@ -77,6 +77,12 @@ export class ServiceReport {
     return steady.some(({ instance, since }) => instance === id && Date.parse(since) < Date.parse(at));
   }
 
+  /** Returns since when a restart has kept an instance drained. */
+  restartingSince(id: string): string | undefined {
+    const drained = this.#verdicts.flatMap((verdict) => verdict.drained ?? []);
+    return drained.find((each) => each.id === id && each.restart)?.since ?? undefined;
+  }
+
   /** Returns for how long the responding member has been running. A start erases its alarms. */
   async memberUptimeMs(): Promise<number> {
     const { client, stopped: signal } = this.#context;
