@@ -89,6 +89,12 @@ describe('a host that moves from a source to a host agent', () => {
     expect(rows).toContain('registered again');
     expect(rows).not.toContain('restarted');
   });
+
+  test('leaves no vacancy if its process has several ids', async () => {
+    move('a', 'b');
+    const { verdict } = await stage.why('pay');
+    expect([verdict?.serving, verdict?.vacancies]).toEqual([3, undefined]);
+  });
 });
 
 test('reports that the source was not renewed, and not that the instance failed', async () => {
