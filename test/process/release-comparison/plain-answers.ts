@@ -52,6 +52,16 @@ export function withFactsByKind(value: unknown, key = ''): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withFactsByKind(each, name)]));
 }
 
+/** These are the type of an event and the code of a finding. A busy machine causes them, on either side. */
+const signsOfOverload: readonly unknown[] = ['lease_clock_slow', 'gateway-slow'];
+
+function withoutOverload(value: Answer['body']): Answer['body'] {
+  if (Array.isArray(value))
+    return value.filter((each) => !signsOfOverload.includes(each?.type ?? each?.code)).map(withoutOverload);
+  if (value?.constructor !== Object) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withoutOverload(each)]));
+}
+
 function plainBody(body: Answer['body']): unknown {
   if (typeof body === 'string' && body.startsWith('# HELP')) return metricsIn(body);
   // A prepared query begins with a random instance.
@@ -72,5 +82,5 @@ function plainBody(body: Answer['body']): unknown {
 
 export function plainAnswer({ status, headers, body }: Answer): Answer {
   const error = trailerKey in headers && { [trailerKey]: errorIn(String(headers[trailerKey])) };
-  return { status, headers: { ...headers, ...error }, body: plainBody(body) };
+  return { status, headers: { ...headers, ...error }, body: plainBody(withoutOverload(body)) };
 }

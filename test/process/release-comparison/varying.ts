@@ -15,7 +15,7 @@ const ofMembers = /GET \/(cluster|health)$|Cluster\/(Status|Health)$|^command st
 const varying: readonly Pattern[] = [
   {
     reason: 'the sentences of reports and errors, which are for people',
-    path: /\.(summary|shortage|text|message|details|grpc-message)$/,
+    path: /\.(summary|shortage|advice|text|message|details|grpc-message)$/,
     when: areTexts,
   },
   { reason: 'the sentences of a report', title: /^MCP cluster_status/, path: /\.(facts|service_notes)$/ },
