@@ -39,7 +39,7 @@ export class MinimumKept {
     // A process that fails only with its dependency lives, and would answer again.
     const failsByItself = place.hiddenFault !== undefined && place.hiddenFault.kind !== '502';
     const lives = !place.has(...deaths.filter((each) => each !== 'dependency')) && !failsByItself;
-    if (minUp === 0 || !lives || isRepair) return;
+    if (minUp === 0 || !lives || isRepair || hasStartedUnheard(place)) return;
     const places = truth.placesOf(label);
     const reported = new Hearing(this.#fleet, place.service).failing();
     const counts = (each: Place) => (each.answers && !reported.includes(each)) || this.#isExcused(each);
@@ -81,4 +81,10 @@ export class MinimumKept {
     const isUnplanned = diedMs > (this.#stoppedAtMs.get(place) ?? -1);
     return place.firstAnswerMs <= diedMs && isUnplanned && !isKnown(this.#fleet.truth, place, deaths);
   }
+}
+
+/** Returns whether a process has started behind a cut that still lasts, and its predecessor had deregistered before that cut. */
+function hasStartedUnheard(place: Place): boolean {
+  const cutMs = place.unbrokenSinceMs(['cut']);
+  return !place.service.isHosted && place.since(cutMs, ['stopped']).some(({ fromMs }) => fromMs < cutMs);
 }
