@@ -33,9 +33,10 @@ class RosterProjection extends Rosters implements Projection {
   readonly #listedOf: ListedOf;
   readonly #guard: ProjectionHost['guard'];
 
-  constructor({ catalog, guard }: ProjectionHost) {
+  constructor({ catalog, guard, position }: ProjectionHost) {
     const listedOf: ListedOf = (service) => catalog.service(service)?.headers() ?? [];
     super(listedOf, guard, (service) => catalog.service(service)?.allServing());
+    this.keepsDependencies = () => position.has.lostDependencies;
     this.#listedOf = listedOf;
     this.#guard = guard;
   }

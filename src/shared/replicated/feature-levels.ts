@@ -147,6 +147,8 @@ export const levelFor = {
   yieldingPreviews: 15,
   /** The quotas of sessions and keys have reserves for elections. */
   sessionReserves: 15,
+  /** The roster of a service that has lost its last instance stores the dependencies of that instance. */
+  lostDependencies: 15,
 };
 
 /** Says for each capability whether a cluster has it. */

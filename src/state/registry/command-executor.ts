@@ -117,7 +117,7 @@ export class CommandExecutor<Reader = unknown> {
     supportedLevel: number,
   ) {
     this.#catalog = catalog;
-    this.projection = createProjection({ catalog, guard: this.guard });
+    this.projection = createProjection({ catalog, guard: this.guard, position: this });
     this.locks = new Locks(this, this.keys, catalog);
     this.nodeInvitations = new NodeInvitationTable(this.tokens, catalog, this.locks.sessions);
     this.routine = new RoutineChanges(this, catalog, () => ({ actor: this.#actor, reason: this.#reason }));

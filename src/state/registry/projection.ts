@@ -1,5 +1,6 @@
 import type { ReportGuard } from '../../shared/base/report-guard.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent, RosterPart } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
@@ -58,6 +59,8 @@ export interface ProjectionHost {
   readonly catalog: ReadonlyCatalog;
   /** Takes the errors of the projection. */
   readonly guard: ReportGuard;
+  /** The present feature level decides what a snapshot may store. */
+  readonly position: { readonly has: Capabilities };
 }
 
 /** Creates the empty projection of a new state machine. `Reader` is the interface through which the reports read it. */

@@ -3,6 +3,7 @@ import { makingOverview } from '../../../src/projections/views/overview-maker.ts
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { countText } from '../../../src/shared/model/verdict.ts';
 import { writeReason } from '../../../src/shared/replicated/causes/recorded-reasons.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Metadata } from '../../../src/shared/replicated/records.ts';
 import { captureOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 import { findingVerdict } from '../../harness/verdicts.ts';
@@ -60,6 +61,14 @@ test('a member without the history of a crash knows what the lost service has ne
   const { catalog, rosters, position } = throughSnapshot(stage.state);
   const records = { catalog, rosters, history: new Stage().history.recent, nowMs: position.wallMs };
   expect(inOneGo(findingVerdict(records, 'db')).state).toBe('missing');
+});
+
+test('a snapshot of the level before has no dependencies in a roster, and the history gives them', () => {
+  stage = new Stage({}, undefined, levelFor.lostDependencies - 1);
+  run('a', { dependencies: ['db'] });
+  stage.crash('web/a');
+  expect(JSON.stringify(captureOf(stage.state).rosters)).toMatch(/^(?!.*dependencies).*"crashed"/);
+  expect(stage.verdict('db').state).toBe('missing');
 });
 
 test('the overview names a long-running service that has vanished, and no finished job', () => {
