@@ -1,16 +1,24 @@
 import { expect, test } from 'vitest';
 import { toHostedRegistration } from '../../../../src/shared/consul/hosted-registration.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
+import { sameTargets } from '../../../../src/shared/replicated/nodes/hosted-checks.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 import { registration } from '../../../harness/machine-driver.ts';
 
 /** The program `web` registers at a host agent with a new id at each start. */
 class Host extends Incidents {
+  /** An agent of 0.7.0 does not compare the checks of the ids at one address. */
+  comparesIds = true;
+  readonly #usedPorts = new Set<number>();
+
   launch(ID: string, Port: number, Meta = {}, status?: HostedCheck['status']): string {
     const node = { name: 'h1', address: '10.0.0.1', meta: {}, version: '0.7.0' };
     const check = { id: `service:${ID}`, name: '', notes: '', kind: 'tcp', output: '', of_node: false } as const;
     const checks = status ? [{ ...check, status }] : [];
-    const { body, own } = toHostedRegistration({ node, service: { Name: 'web', ID, Port, Meta }, checks });
+    const check_targets = this.comparesIds && this.#usedPorts.has(Port) ? sameTargets : undefined;
+    this.#usedPorts.add(Port);
+    const service = { Name: 'web', ID, Port, Meta };
+    const { body, own } = toHostedRegistration({ node, service, checks, check_targets });
     const fields = { interfaces: body.interfaces, permanent: true, ...own };
     const complete = { ...registration('web', body.id, body.metadata), ...fields };
     this.apply({ type: 'register', registration: complete, validateDependencies: false });
@@ -29,6 +37,13 @@ test.each([
   host.launch('b', 80 + processes, { min_up });
   const { verdict, summary } = await host.why('web');
   expect({ state: verdict?.state, isBlocked: summary.includes('blocks every drain') }).toEqual(wanted);
+});
+
+test('two ids at one address of an agent of 0.7.0 count twice, as with that release', async () => {
+  const host = new Host();
+  host.comparesIds = false;
+  for (const id of ['a', 'b']) host.launch(id, 80, { min_up: '2' });
+  expect((await host.why('web')).verdict?.state).toBe('up');
 });
 
 test('why names a drain beside the failed checks of many earlier ids', async () => {
