@@ -48,7 +48,7 @@ interface Past extends Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'n
   readonly hasGap: boolean;
 }
 
-/** It is `null` if the member has not sent its history. */
+/** The value is `null` if the member has not sent its history. */
 type Absent = Past | null;
 
 export class AwaitedParts {

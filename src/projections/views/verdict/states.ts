@@ -31,7 +31,7 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (shortage.failures.length + shortage.spare.length > 0)
     return region ? { state: 'failed_over', region } : { state: 'down' };
   // Instances that are not ready have not failed, but a drain beside them must not hide that they took the place of others.
-  // Nor must a start that has no result yet, or each restart in a broken release would interrupt the alert.
+  // A start without a result must not hide that either, or each restart in a broken release would interrupt the alert.
   const isCertain = tally.unknown === 0 || (tally.unhealthy.length > 0 && tally.unknown === tally.unchecked.size);
   if (shortage.alarming.length > 0 && isCertain && !region) return { state: 'down' };
   if (tally.draining > 0) return { state: 'draining', region };

@@ -32,7 +32,7 @@ export interface Outage {
   readonly isPartial: boolean;
   /** It is set if only the instances of this environment were considered. */
   readonly environment: Environment | undefined;
-  /** It is set if several environments were considered, and only this one has lost instances. */
+  /** This field is set if several environments were considered, and only this one has lost instances. */
   readonly confinedTo?: Environment | undefined;
   /** The loss that explains the outage best. */
   readonly loss: Loss;
