@@ -45,10 +45,10 @@ const since: Readonly<Record<string, Changes>> = {
         path: /\.facts\.changes\b/,
       },
       {
-        reason: 'Replaced sentences: a healthy environment is named only above its other facts, which can now be rows.',
-        path: /facts\.environment in [\w-]+$/,
+        reason: 'Replaced sentences: a move or an update shortly before a failure is a row, and no current fact.',
+        path: /facts\.change in [\w-]+$/,
         when: ({ released, built }) =>
-          built === undefined && factsIn(released).every(({ text }) => text.includes(', it is up: ')),
+          built === undefined && factsIn(released).every(({ seen }) => seen === 'move' || seen === 'update'),
       },
       {
         reason: 'Added: doctor warns about instances that nothing checks, and keeps its exit code.',
