@@ -46,9 +46,12 @@ const since: Readonly<Record<string, Changes>> = {
       },
       {
         reason: 'Replaced sentences: a move or an update shortly before a failure is a row, and no current fact.',
-        path: /facts\.change in [\w-]+$/,
+        path: /facts\.change in [\w-]+(\[\+\])?$/,
+        // 0.7.0 could state a move in the new environment, and then omit it as a repeat in the one that lacks the instance.
         when: ({ released, built }) =>
-          built === undefined && factsIn(released).every(({ seen }) => seen === 'move' || seen === 'update'),
+          released === undefined
+            ? [built].flat().every((fact) => Object(fact).seen === 'move')
+            : built === undefined && factsIn(released).every(({ seen }) => seen === 'move' || seen === 'update'),
       },
       {
         reason: 'Added: doctor warns about instances that nothing checks, and keeps its exit code.',
