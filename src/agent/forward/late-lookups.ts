@@ -26,7 +26,7 @@ export class LateLookups {
     this.#facilities = facilities;
   }
 
-  /** Whether a lookup must wait for the connection of another one. */
+  /** Returns whether a lookup must wait for the connection of another one. */
   get mustWait(): boolean {
     if (this.#count < lateLookupLimits.count) return false;
     return !Object.values(this.#connections.freeSockets).some((sockets) => sockets?.length);

@@ -44,7 +44,7 @@ export interface MemberReader {
 interface Past extends Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> {
   /** The list has every instance that the history mentions, before and after each change. */
   readonly mentioned: readonly WatchedRecord[];
-  /** Whether the history does not reach back to the cut, for example because the member has loaded a snapshot. */
+  /** This field says whether the history does not reach back to the cut, for example because the member has loaded a snapshot. */
   readonly hasGap: boolean;
 }
 

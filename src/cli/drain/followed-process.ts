@@ -204,7 +204,7 @@ export class FollowedProcess {
   }
 
   /**
-   * Whether the followed worker keeps running while the server replaces others in order. The proof must not begin again with
+   * Returns whether the followed worker keeps running while the server replaces others in order. The proof must not begin again with
    * each of those. A killed worker stays listed, so a crash loop raises the number of workers until one is unhealthy.
    */
   #onlyRecycles(newWorkers: readonly InstanceRecord[]): boolean {

@@ -81,9 +81,9 @@ export class InstanceTarget implements RestartTarget {
   readonly #process: FollowedProcess;
   readonly #purpose: Purpose;
   #state: InstanceState = { phase: 'waiting', claim: 'nothing' };
-  /** Whether a killed process had left ids at the latest turn. */
+  /** This field says whether a killed process had left ids at the latest turn. */
   #hadPredecessors = false;
-  /** Whether the run must end a drain that it has only taken over. */
+  /** This field says whether the run must end a drain that it has only taken over. */
   #mustReturn = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {

@@ -44,7 +44,7 @@ export class Purpose {
   /** The read at which superseded instances began to hold the run back. A long wait must not rely on old heartbeats. */
   #doubt: { readonly instances: readonly InstanceRecord[]; readonly untilMs: number } | undefined;
 
-  /** Whether the latest attempt has found the drain of an earlier run that has never touched the working process. */
+  /** This field says whether the latest attempt has found the drain of an earlier run that has never touched the working process. */
   #isUntouched = false;
 
   constructor(context: TargetContext) {

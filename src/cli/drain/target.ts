@@ -70,7 +70,7 @@ export interface RestartTarget {
   readonly renewal: ReplacementProof;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
-  /** Whether the target was not registered at its turn, and the run has got no drain since. */
+  /** This field says whether the target was not registered at its turn, and the run has got no drain since. */
   readonly lacksDrain?: boolean;
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
   readonly minReturnMs: number;

@@ -188,7 +188,7 @@ function isSending(exchange: Exchange): boolean {
   return !!exchange.response && isEndless(exchange) && systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
 }
 
-/** Whether a closed exchange was a GET stream of events that has reached its end before its caller left. */
+/** Returns whether a closed exchange was a GET stream of events that has reached its end before its caller left. */
 function isFinishedStream({ request, response, arrivedMs, sentMs }: Exchange): boolean {
   if (!response || sentMs === arrivedMs || !response.writableEnded) return false;
   // HTTP/2 ends the response of a stream that its caller has cancelled.

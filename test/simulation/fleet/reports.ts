@@ -37,7 +37,7 @@ export interface Reports {
   readonly why: Explanation;
   /** True if the member has applied an entry while the reports were read. */
   readonly hasRaced: boolean;
-  /** True if a caller's report has arrived meanwhile. It changes the counts of calls, and is no entry. */
+  /** This field is true if a caller's report has arrived meanwhile. It changes the counts of calls, and is no entry. */
   readonly hasNewCalls: boolean;
 }
 

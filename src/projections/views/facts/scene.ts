@@ -35,7 +35,7 @@ export interface FoundFact extends Omit<ServiceFact, 'at' | 'until'> {
   readonly release?: RegistryEvent;
   /** The services through which failing calls lead from this service to the one that the fact is about. */
   readonly path?: readonly string[];
-  /** True if the trouble has ended, so the fact need not come before a calm verdict. */
+  /** This field is true if the trouble has ended, so the fact need not come before a calm verdict. */
   readonly isOver?: boolean;
 }
 

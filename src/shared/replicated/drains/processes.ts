@@ -50,7 +50,7 @@ export function ownTargetsOf({ metadata }: Pick<Described, 'metadata'>): unknown
 }
 
 /**
- * Whether somebody has compared the checks of this id with those of the others. Ids with the same `processOf` are one process
+ * Returns whether somebody has compared the checks of this id with those of the others. Ids with the same `processOf` are one process
  * only if that is true for one of them, because the members do not see a host agent's targets, and older agents do not compare.
  */
 export function isCompared(instance: Described): boolean {

@@ -53,7 +53,7 @@ export function maintenanceAfterRegistration(
   return withDrain(own, drain && heldOnlyBy(drain, ofNode));
 }
 
-/** Whether an instance has registered on a drained node, and still has the drain that it took from that node. */
+/** Returns whether an instance has registered on a drained node, and still has the drain that it took from that node. */
 export function hasDrainFromNode({ maintenance, registeredAtMs }: Instance): boolean {
   return holdersOf(maintenance).includes('node') && registeredAtMs >= (maintenance?.drainedAtMs ?? 0);
 }

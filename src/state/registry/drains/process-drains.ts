@@ -37,13 +37,13 @@ export function findOtherIds(catalog: ReadonlyCatalog, own: Registration): Insta
   return isCompared(own) || others.some(({ registration }) => isCompared(registration)) ? others : [];
 }
 
-/** Whether a newer id of the process is listed. */
+/** Returns whether a newer id of the process is listed. */
 export function isEarlierId(instance: Instance, ids: readonly Instance[]): boolean {
   return ids.some((each) => isOlder(instance, each));
 }
 
 /**
- * Whether an earlier id has an operator's drain of its own, which outlasts that of `named`. A copy of a drain is never older
+ * Returns whether an earlier id has an operator's drain of its own, which outlasts that of `named`. A copy of a drain is never older
  * than that drain.
  * @param ids all ids of the process
  */

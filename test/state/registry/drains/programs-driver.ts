@@ -28,7 +28,7 @@ export interface Variant {
   readonly vhost?: string;
   /** Whether the agent has other targets at this address. */
   readonly isMarked?: boolean;
-  /** Whether the agent has `one_id_per_address`. */
+  /** This field says whether the agent has `one_id_per_address`. */
   readonly isReplacing?: boolean;
   /** Whether the id comes from `catalog/register`, which only a member has. */
   readonly isExternal?: boolean;
