@@ -14,6 +14,11 @@ const ports = { healthy: 9000, hung: 9001, sick: 9002, closed: 9003, rolling: 90
 const servesTwice = ({ verdict }: Explanation): boolean => verdict?.serving === 2;
 const isUp = ({ verdict }: Explanation): boolean => verdict?.state === 'up';
 const names = ({ summary }: Explanation, ...words: string[]): boolean => words.every((word) => summary.includes(word));
+
+/** After an outage has ended, `why` still names its callers in a statement about the past. */
+const stillBlames = ({ statements = [] }: Explanation, caller: string): boolean =>
+  statements.some(({ kind, text }) => kind !== 'history' && text.includes(caller));
+
 const successes = ({ output }: Daemon, service: string): number => output.split(`${service} 200`).length - 1;
 
 test('every member reports four incidents that only callers see, and no healthy restart', { skip }, async () => {
@@ -64,7 +69,9 @@ test('every member reports four incidents that only callers see, and no healthy 
       pairs.map(([service, caller]) => within(30, service, (why) => isUp(why) && names(why, caller, walled.address))),
     );
     await network.join([walled], [apps]);
-    await Promise.all(pairs.map(([service, caller]) => within(60, service, (why) => isUp(why) && !names(why, caller))));
+    await Promise.all(
+      pairs.map(([service, caller]) => within(60, service, (why) => isUp(why) && !stillBlames(why, caller))),
+    );
   };
   const restart = async () => {
     for (const [at, wrapper] of rolling.entries()) {
