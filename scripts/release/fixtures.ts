@@ -15,6 +15,7 @@ import { writeDepartures, writeManyRows, writeRosters } from './level-12.ts';
 import { untilAligned, withMovedRoster, writeRemovals, writeSpellings } from './level-13.ts';
 import { writeDeadIds, writeMinimums, writeNamedWorkers, writeNames, writeWorkers } from './level-14-drains.ts';
 import { writeEnvironments, writeReaders } from './level-14-environments.ts';
+import { writeLevelFifteen } from './level-15.ts';
 import { editSnapshot } from './snapshot-edits.ts';
 import { longTtl, until } from './steps.ts';
 import { writeUpgradedMember } from './upgraded-member.ts';
@@ -106,6 +107,7 @@ try {
   const { directory } = cluster;
   await writeFullMember(join(directory, 'full'));
   await writeUpgradedMember(join(directory, 'upgraded'));
+  await writeLevelFifteen(join(directory, 'level-15'));
   await startMembers();
   await writeManyRows(client);
   // After a cold start, these instances are presumed to be up.
@@ -152,6 +154,7 @@ try {
     'backup.snapshot',
     'upgraded',
     'full',
+    'level-15',
     ...cluster.members.map(({ id }) => id),
   ];
   execFileSync('tar', ['-I', 'gzip -9', '-cf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);

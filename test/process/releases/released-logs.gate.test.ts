@@ -25,8 +25,11 @@ import { releasedData } from '../../harness/released-data.ts';
 import { temporaryDirectory } from '../programs/program.ts';
 import { captureIn } from './released-level-12.ts';
 import { expectServersAndRosters } from './released-level-14.ts';
+import { expectLevelFifteen } from './released-level-15.ts';
 
-const [levelThirteen, levelFourteen] = ['0.6.0-level-13.tar.gz', '0.7.0-level-14.tar.gz'];
+const levelThirteen = '0.6.0-level-13.tar.gz';
+const levelFourteen = '0.7.0-level-14.tar.gz';
+const levelFifteen = '0.8.0-level-15.tar.gz';
 
 /** Unpacks an archive, and returns a function that gives the path of a file in it. */
 function unpack(archive: string): (...names: readonly string[]) => string {
@@ -82,6 +85,7 @@ test.each([
   [levelThirteen, 'node-1'],
   [levelFourteen, 'node-1'],
   [levelFourteen, 'node-2'],
+  [levelFifteen, 'node-1'],
 ])('in %s, the snapshot and the log of %s lead to the backup', async (archive, member) => {
   const at = unpack(archive);
   await expectReplay(at(member), at('backup.snapshot'));
@@ -92,6 +96,13 @@ test('the snapshot and the log of level 14 each have the servers and the rosters
   const [snapshot = ''] = readdirSync(at('node-1/snapshots'));
   expectServersAndRosters(await captureIn(at('node-1/snapshots', snapshot)), 'in-snapshot');
   expectServersAndRosters(await captureIn(at('backup.snapshot')), 'in-log');
+});
+
+test('the snapshot and the log of level 15 each have the processes, previews, dependencies and reserves of that level', async () => {
+  const at = unpack(levelFifteen);
+  const [snapshot = ''] = readdirSync(at('level-15/node-1/snapshots'));
+  expectLevelFifteen(await captureIn(at('level-15/node-1/snapshots', snapshot)), 'in-snapshot');
+  expectLevelFifteen(await expectReplay(at('level-15/node-1'), at('level-15/backup.snapshot')), 'in-log');
 });
 
 test('a log that three releases have written keeps the rosters of 0.6.0, and moves "prod" at level 14', async () => {
