@@ -70,9 +70,17 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'A roster lets a returning instance close the vacancy of another one',
     file: 'src/projections/roster/next.ts',
+    search: 'roster.vacancies.own(occupant) ?? roster.vacancies.own(ofCopy)',
+    replacement: 'undefined',
+    caughtBy: [{ test: 'test/projections/views/verdict/orders.gate.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'A roster lets a new id on a node close the vacancy of another node',
+    file: 'src/projections/roster/next.ts',
     search: 'roster.vacancies.own(occupant) ?? ',
     replacement: '',
-    caughtBy: [{ test: 'test/projections/views/verdict/orders.gate.test.ts' }],
+    caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
   },
   {
     problem: null,

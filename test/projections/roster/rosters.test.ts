@@ -94,6 +94,23 @@ test.each([
   expect(stage.verdict()).toMatchObject(verdict);
 });
 
+test.each([
+  ['a', { state: 'up', failed: 0 }],
+  ['b', { state: 'degraded', failed: 1 }],
+])(
+  'after a crash on host a and a stop on host b, a new id on host %s takes the place of that host',
+  (host, verdict) => {
+    const startOn = (node: string, id = node) =>
+      stage.start(`web/${id}`, { host: `host-${node}`, manifest_node: node });
+    for (const node of 'abc') startOn(node);
+    stage.wait(day);
+    stage.crash('web/a');
+    stop('b');
+    startOn(host, 'new');
+    expect(stage.verdict()).toMatchObject({ ...verdict, serving: 2 });
+  },
+);
+
 test('a scale-in does not revive a repaired crash', () => {
   run('abcd');
   stage.crash('web/a');
