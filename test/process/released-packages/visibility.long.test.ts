@@ -148,6 +148,19 @@ test('the released gateway refuses a further environment, instead of dropping it
     expect((await call(gateway, 'GET', `/v1/services?${filter}=staging-qa`)).status, filter).toBe(400);
 });
 
+/** Later releases have added these fields, or have given them the form that Consul sends. */
+const laterFields = [
+  ...['load_balancing_weight', 'policy', 'not_checked'],
+  ...['Proxy', 'ServiceProxy', 'KnownLeader', 'ConsistencyLevel'],
+];
+
+/** Also removes the empty fields of a check's definition, which the release does not send. */
+function withoutLaterFields(key: string, value: unknown): unknown {
+  if (laterFields.includes(key)) return undefined;
+  if (key !== 'Definition') return value;
+  return Object.fromEntries(Object.entries(Object(value)).filter(([, field]) => field && field !== '0s'));
+}
+
 async function startSite(program?: string) {
   const cluster = await startMember(program);
   const token = await createToken(cluster, {});
@@ -156,11 +169,8 @@ async function startSite(program?: string) {
   const member = { url: cluster.url(0), dispatcher, grpc: session, xds: session };
   const own = [cluster.members[0]?.rest, cluster.members[0]?.grpc, (await cluster.status(0)).members[0]?.version];
   const ofMember = new RegExp(`\\b(${own.join('|').replaceAll('.', '\\.')})\\b`, 'g');
-  // Each member lists itself with its own ports and version, and the release sends Envoy neither weights nor a policy.
-  const hide = (value: unknown) =>
-    JSON.parse(JSON.stringify(value).replace(ofMember, '0'), (key, each) =>
-      ['load_balancing_weight', 'policy'].includes(key) ? undefined : each,
-    );
+  // Each member lists itself with its own ports and version.
+  const hide = (value: unknown) => JSON.parse(JSON.stringify(value).replace(ofMember, '0'), withoutLaterFields);
   return { member, token, hide, write: await openWriter(member, adminTokenOf(clusterSecret)) };
 }
 
