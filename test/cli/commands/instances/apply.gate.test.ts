@@ -233,6 +233,12 @@ it.each([
     /:1, which lookups found by the tag pg15/,
   ],
   ['the version', { ...at(1), version: '15.0.0' }, { ...at(2), version: '16.0.0' }, /the version 15.0.0/],
+  [
+    'the version in one environment',
+    { ...at(1, 'staging'), version: '15.0.0' },
+    { ...at(2, 'staging'), version: '16.0.0' },
+    /the version 15.0.0/,
+  ],
   ['metadata', described(1, { host: 'a' }), described(2, { host: 'b' }), /metadata.host=a/],
   ['a TTL check', { ...at(1), checks: [{ type: 'ttl' }] }, at(2), /no longer fails when its heartbeats stop/],
   ['a colour', described(1, { env: 'blue' }), described(2, { env: 'green' }), /metadata.env=blue/],
