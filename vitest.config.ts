@@ -113,7 +113,8 @@ function optionsOf(mode: string) {
       // Tests cannot see the mode, because projects do not inherit it.
       const env = { TEST_LONG: 'true' };
       const unit = unitProject({ ...processOptions, env });
-      return { projects: [unit, isolatedProject(), project('process', { ...afterOthers, env }, [withProcesses])] };
+      const alone = isolatedProject(isolated, { env });
+      return { projects: [unit, alone, project('process', { ...afterOthers, env }, [withProcesses])] };
     }
     // `npm run check` chooses among these tests, none of which needs a build.
     case 'quick':
