@@ -99,7 +99,9 @@ export class Trial {
         this.findings.push(`${what}: the status is ${answer.status}, and not 403`);
     } else if (lookups.includes(name) || (route.title.startsWith('Consul') && name === 'status')) {
       const expected = await probe.send(small[entrance], small.tokens.viewer);
-      this.#compare(what, partToCompare(route, answer), partToCompare(route, expected));
+      // The ranking of a search depends on hidden services, and decides which visible ones fit into a limit.
+      const toCompare = name === 'capabilities' && topic.query.limit ? countToCompare : partToCompare;
+      this.#compare(what, toCompare(route, answer), toCompare(route, expected));
       if (route.filterHeader && answer.status === 200 && route.filterHeader in answer.headers !== isLimited(viewer))
         this.findings.push(`${what}: the header ${route.filterHeader} does not follow from the token`);
     } else if (['status', 'health', 'whoAmI'].includes(name) && answer.status !== 200) {
@@ -294,4 +296,9 @@ export function partToCompare(route: Route, answer: Answer): Answer {
   const body = route.lookedUp ? route.lookedUp(answer.body) : answer.body;
   const name = nameOf(route);
   return { ...answer, body: name === 'history' ? changesIn(body) : name === 'capabilities' ? unordered(body) : body };
+}
+
+function countToCompare(route: Route, answer: Answer): Answer {
+  const part = partToCompare(route, answer);
+  return Array.isArray(part.body) ? { ...part, body: part.body.length } : part;
 }
