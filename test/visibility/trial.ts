@@ -6,7 +6,7 @@ import { History, type Step, services, visiblePartOf } from './history.ts';
 import { claimsOn, hostSteps, ownNode, readsOfHost, withoutProcess } from './own-state.ts';
 import { openXds, type Probe, type Route } from './routes.ts';
 import { currentFronts, type EntranceName, entrances, type Site, sendWrite, startSite } from './site.ts';
-import { randomTopic } from './topics.ts';
+import { randomTopic, type Topic } from './topics.ts';
 import { isLimited, lookups, mayName, otherOpenReads, sees, type Viewer } from './viewers.ts';
 import { Watch, type WatchPlan } from './watches.ts';
 
@@ -99,9 +99,7 @@ export class Trial {
         this.findings.push(`${what}: the status is ${answer.status}, and not 403`);
     } else if (lookups.includes(name) || (route.title.startsWith('Consul') && name === 'status')) {
       const expected = await probe.send(small[entrance], small.tokens.viewer);
-      // The ranking of a search depends on hidden services, and decides which visible ones fit into a limit.
-      const toCompare = name === 'capabilities' && topic.query.limit ? countToCompare : partToCompare;
-      this.#compare(what, toCompare(route, answer), toCompare(route, expected));
+      this.#compare(what, withoutRanking(route, topic, answer), withoutRanking(route, topic, expected));
       if (route.filterHeader && answer.status === 200 && route.filterHeader in answer.headers !== isLimited(viewer))
         this.findings.push(`${what}: the header ${route.filterHeader} does not follow from the token`);
     } else if (['status', 'health', 'whoAmI'].includes(name) && answer.status !== 200) {
@@ -298,7 +296,9 @@ export function partToCompare(route: Route, answer: Answer): Answer {
   return { ...answer, body: name === 'history' ? changesIn(body) : name === 'capabilities' ? unordered(body) : body };
 }
 
-function countToCompare(route: Route, answer: Answer): Answer {
+/** The ranking of a search depends on hidden services, and decides which visible ones fit into a limit. So only their number counts. */
+function withoutRanking(route: Route, { query }: Topic, answer: Answer): Answer {
   const part = partToCompare(route, answer);
-  return Array.isArray(part.body) ? { ...part, body: part.body.length } : part;
+  const isCut = nameOf(route) === 'capabilities' && query.limit !== undefined && Array.isArray(part.body);
+  return isCut ? { ...part, body: part.body.length } : part;
 }
