@@ -142,8 +142,14 @@ export function moveWarning(entry: Findable, before: Findable): string | undefin
   // An instance without an environment already serves production.
   const [from = 'production', ...more] = environmentsOf(before);
   const stays = [from, ...more].every((each) => environmentsOf(entry).includes(each));
-  if (stays || environmentsOf(before).join() === environmentsOf(entry).join()) return undefined;
+  if (stays || environmentsOf(before).join() === environmentsOf(entry).join()) return onlyTagWarning(entry, before);
   return `The entry moves this instance from ${placeOf(before)} to ${placeOf(entry)}.`;
+}
+
+/** A tag keeps the instance's name in DNS, but the filter `environment` does not read tags. */
+function onlyTagWarning(entry: Findable, { metadata: { environment } }: Findable): string | undefined {
+  if (!environment || entry.metadata.environment) return undefined;
+  return `The entry has ${environment} only as a tag, so lookups by that environment no longer find this instance. To keep them, give the entry its environment again.`;
 }
 
 /**

@@ -104,6 +104,13 @@ async function lookUp(name: string): Promise<ReadonlyMap<string, readonly number
   return new Map(await Promise.all(paths.map(read)));
 }
 
+/** An entry still means an environment that it has as a tag. If only a tag has named production, it needs no label at all. */
+function staysIn(environment: string, entry: Entry | undefined, wasDeclared: boolean): boolean {
+  if (!entry || entry.environment) return false;
+  const hasNoLabel = entry.tags.every((tag) => tag === 'primary');
+  return entry.tags.includes(environment) || (environment === 'production' && hasNoLabel && !wasDeclared);
+}
+
 /** Applies a file twice, and checks that it takes nothing, that its fields take effect, and that it is then unchanged. */
 async function applyAndCheck(name: string, entries: readonly Entry[], text: string): Promise<boolean> {
   const [records, found] = [await client.getInstances(name), await lookUp(name)];
@@ -119,11 +126,12 @@ async function applyAndCheck(name: string, entries: readonly Entry[], text: stri
     const lost = foundAfter.get(path)?.length ? [] : ports.filter((port) => unnamed.includes(port));
     if (lost.length === 0) continue;
     const isEdit = lost.every((port) => entries.some((each) => each.port === port));
-    if (!isEdit || path.includes('?tag='))
+    const [environment] = /production|staging/.exec(path) ?? [];
+    if (!isEdit || path.includes('?tag=') || environment)
       expect(err, story).toMatch(/no longer find|moves this|replaces the instance/);
-    // A lookup by an environment ends only if an entry at the same address has dropped its tag.
-    if (!/production|staging/.test(path)) continue;
     const declared = records.filter((each) => lost.includes(portOf(each)) && each.metadata.environment);
+    if (!environment || staysIn(environment, entries[0], declared.length > 0)) continue;
+    // Otherwise, a lookup by an environment ends only if an entry at the same address has dropped its tag.
     const dropsOwnTag = declared.every(({ metadata }) => !path.endsWith(`=${metadata.environment}`));
     expect([isEdit, dropsOwnTag], `${path}\n${story}`).toEqual([true, true]);
   }

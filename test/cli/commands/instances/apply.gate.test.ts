@@ -251,6 +251,15 @@ it.each([
   expect(await client.list()).toMatchObject([{ id: 'db', interfaces: second.interfaces }]);
 });
 
+it.each([undefined, 'db'])('warns if an entry with the id %s keeps its environment only as a tag', async (id) => {
+  const both = { ...described(1, { environment: 'staging', tags: ['staging'] }), id };
+  await applyAll([both]);
+  expect(await applyAll([{ ...both, version: '2.0.0' }])).toMatchObject({ code: 0, err: '' });
+  const { code, err } = await applyAll([{ ...tagged(1, 'staging'), id }]);
+  expect(await client.list({ environment: 'staging' })).toEqual([]);
+  expect([code, err]).toEqual([0, expect.stringContaining('lookups by that environment no longer find')]);
+});
+
 it('reorders entries whose environments are tags, and removes such a tag', async () => {
   const entries = [tagged(1, 'production'), tagged(2, 'staging')];
   await applyAll(entries);
