@@ -171,20 +171,18 @@ export class CallReportStore implements CallReports {
     const listed = this.#find(heard.name, heard.id);
     // The id can have returned in another environment.
     const isCalled = listed && (listed.leaseId === heard.leaseId || !known);
-    const given = { ...heard, calledIn: isCalled ? (listed.registration.metadata.environment ?? '') : known?.calledIn };
+    const given = toKeptReport(heard, isCalled ? (listed.registration.metadata.environment ?? '') : known?.calledIn);
     if (given.failures > 0 && given.atMs > (known?.atMs ?? -1)) this.#periods.note(toStoredReport(given));
     if (given.reportedMs > (known?.reportedMs ?? -1)) this.#periods.noteLatest(toStoredReport(given));
     if (known) {
-      // A field that the newer report lacks must not keep its value.
-      for (const field of Object.keys({ ...known, ...given }) as (keyof KeptCallReport)[])
+      for (const field of Object.keys(given) as (keyof KeptCallReport)[])
         if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
       return known;
     }
-    const kept = { ...given };
-    this.#all.set(key, kept);
-    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<KeptCallReport>()).add(kept));
-    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<KeptCallReport>()).add(kept));
-    return kept;
+    this.#all.set(key, given);
+    this.#byService.set(given.name, (this.#byService.get(given.name) ?? new Set<KeptCallReport>()).add(given));
+    this.#byCaller.set(given.callerId, (this.#byCaller.get(given.callerId) ?? new Set<KeptCallReport>()).add(given));
+    return given;
   }
 
   #drop(callReport: GossipedCallReport): void {
@@ -252,6 +250,38 @@ const textFields = ['callerName', 'callerId', 'environment', 'address', 'client'
 /** The numbers, the tags and the kind of failure take about 84 bytes. */
 function wireBytesOf(callReport: GossipedCallReport): number {
   return textFields.reduce((sum, field) => sum + callReport[field].length, 84);
+}
+
+/**
+ * Lists every field, so that all kept reports have one shape. For a spread with a further field, V8 would create a hidden
+ * class each time, and that garbage would take several times the memory of the reports.
+ */
+function toKeptReport(heard: GossipedCallReport, calledIn: KeptCallReport['calledIn']): Required<KeptCallReport> {
+  return {
+    callerName: heard.callerName,
+    callerId: heard.callerId,
+    environment: heard.environment,
+    address: heard.address,
+    client: heard.client,
+    sender: heard.sender,
+    name: heard.name,
+    id: heard.id,
+    leaseId: heard.leaseId,
+    calledIn,
+    calls: heard.calls,
+    failures: heard.failures,
+    failure: heard.failure,
+    unsent: heard.unsent ?? 0,
+    shortage: heard.shortage ?? '',
+    firstAttempts: heard.firstAttempts,
+    firstFailures: heard.firstFailures,
+    mixedFailures: heard.mixedFailures,
+    laterAttempts: heard.laterAttempts,
+    laterFirstAttempts: heard.laterFirstAttempts,
+    atMs: heard.atMs,
+    sinceMs: heard.sinceMs,
+    reportedMs: heard.reportedMs,
+  };
 }
 
 function toStoredReport(shared: KeptCallReport): StoredCallReport {
