@@ -253,8 +253,8 @@ function wireBytesOf(callReport: GossipedCallReport): number {
 }
 
 /**
- * Lists every field, so that all kept reports have one shape. For a spread with a further field, V8 would create a hidden
- * class each time, and that garbage would take several times the memory of the reports.
+ * This function lists every field, so that all kept reports have one shape. For a spread with a further field, V8
+ * would create a hidden class each time, and that garbage would take several times the memory of the reports.
  */
 function toKeptReport(heard: GossipedCallReport, calledIn: KeptCallReport['calledIn']): Required<KeptCallReport> {
   return {

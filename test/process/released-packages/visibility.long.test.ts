@@ -154,7 +154,7 @@ const laterFields = [
   ...['Proxy', 'ServiceProxy', 'KnownLeader', 'ConsistencyLevel'],
 ];
 
-/** Also removes the empty fields of a check's definition, which the release does not send. */
+/** This reviver removes the later fields, and the empty fields of a check's definition, which the release does not send. */
 function withoutLaterFields(key: string, value: unknown): unknown {
   if (laterFields.includes(key)) return undefined;
   if (key !== 'Definition') return value;
