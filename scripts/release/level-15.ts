@@ -1,4 +1,4 @@
-/** Writes what feature level 15 adds. It needs its own member, because it fills the quota of sessions. */
+/** This file writes the data that feature level 15 adds. It uses its own member, because it fills the quota of sessions. */
 
 import type { ManifestClient } from '../../src/client/index.ts';
 import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
@@ -33,7 +33,7 @@ async function writeRound({ url, client }: SingleMember, prefix: string): Promis
   await writeReserves(url, prefix);
 }
 
-/** Waits for a snapshot that has all earlier writes. */
+/** This function waits for a snapshot that has all earlier writes. */
 async function untilSnapshot(url: string): Promise<void> {
   const figures = async () => (await callAsAdmin(url, 'GET', 'cluster')).members[0];
   const written = (await figures()).applied_index;
@@ -94,7 +94,7 @@ async function writeLostDependencies(client: ManifestClient, prefix: string): Pr
   await until(`${name} to expire`, async () => (await client.list({ services: [name] })).length === 0);
 }
 
-/** Fills the quota with sessions of a day. Then one session of each reserve takes a lock. */
+/** Sessions with a TTL of a day fill the quota. Then one session of each reserve takes a lock. */
 async function writeReserves(url: string, prefix: string): Promise<void> {
   const createResult = () => call(url, 'PUT', '/v1/session/create', { Name: 'result', TTL: '24h' }, asAdmin);
   let status = 200;

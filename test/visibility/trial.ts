@@ -296,7 +296,10 @@ export function partToCompare(route: Route, answer: Answer): Answer {
   return { ...answer, body: name === 'history' ? changesIn(body) : name === 'capabilities' ? unordered(body) : body };
 }
 
-/** The ranking of a search depends on hidden services, and decides which visible ones fit into a limit. So only their number counts. */
+/**
+ * The ranking of a search depends on hidden services, and decides which visible ones fit into a limit. So a search with a
+ * limit is compared only by the number of its results.
+ */
 function withoutRanking(route: Route, { query }: Topic, answer: Answer): Answer {
   const part = partToCompare(route, answer);
   const isCut = nameOf(route) === 'capabilities' && query.limit !== undefined && Array.isArray(part.body);

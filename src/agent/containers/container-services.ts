@@ -131,7 +131,7 @@ export class ContainerServices {
     this.#remember(container);
   }
 
-  /** @param startedAt the start of the run that has ended, if an inspection has shown it */
+  /** The parameter `startedAt` is the start of the run that has ended, if an inspection has shown it. */
   end(id: string, reason: string, startedAt?: string): void {
     const [service] = this.#servicesOf(id);
     // No run outlasts a boot, so such a run had ended before it.

@@ -1,4 +1,4 @@
-/** Checks what scripts/release/level-15.ts has left behind. */
+/** This file checks the data that scripts/release/level-15.ts has written. */
 
 import { expect } from 'vitest';
 import type { RegistryCapture } from '../../../src/state/registry/snapshot.ts';
