@@ -1,7 +1,8 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
-import { isLoopback } from '../../shared/base/loopback.ts';
+import { isLoopbackUrl } from '../../shared/base/loopback.ts';
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
@@ -68,8 +69,8 @@ export class MemberPool {
   constructor({ urls, ca, token, facilities, log, onFound, connect }: PoolOptions) {
     const transport: ClientTransport<MemberConnection> = {
       connect: connect ?? ((address) => new MemberConnection(address, ca, facilities)),
-      addressOf: ({ rest_address }) => (URL.canParse(rest_address) ? rest_address : ''),
-      isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
+      addressOf: ({ rest_address }) => (parseUrl(rest_address) ? rest_address : ''),
+      isLocal: (address) => isLoopbackUrl(address),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),
     };
     this.#members = new Members(transport, urls, discoverEveryMs, async () => token(), facilities);

@@ -5,6 +5,7 @@
  * has failed there, and goes back to it if the other instances cannot help.
  */
 
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import type { Balancer, Target } from './balancer.ts';
 import { isRedirect, isRejection, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 import { toServiceUrl } from './service-urls.ts';
@@ -74,8 +75,8 @@ export class LinkedInstance {
   #isTargetOf(location: string | null): boolean {
     const { record, address } = this.target;
     const origin = location?.startsWith('//') ? address : undefined;
-    if (location === null || !URL.canParse(location, origin)) return false;
-    return toServiceUrl(new URL(location, origin), record.name, address) !== undefined;
+    const url = location === null ? null : parseUrl(location, origin);
+    return url !== null && toServiceUrl(url, record.name, address) !== undefined;
   }
 }
 

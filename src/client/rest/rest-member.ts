@@ -1,4 +1,5 @@
-import { isLoopback } from '../../shared/base/loopback.ts';
+import { isLoopbackUrl } from '../../shared/base/loopback.ts';
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait } from '../../shared/model/locks/lock-service.ts';
@@ -278,7 +279,7 @@ const eventStream = { accept: 'text/event-stream, application/json' } as const;
 export const restTransport: ClientTransport = {
   connect(address, ca) {
     // A URL with a password is rejected, because error messages show the URL.
-    const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
+    const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && parseUrl(address) !== null;
     if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw invalidParameter(
@@ -287,7 +288,7 @@ export const restTransport: ClientTransport = {
     );
   },
   addressOf: ({ rest_address }) => rest_address,
-  isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
+  isLocal: isLoopbackUrl,
   isAsSafe: (address, discovered) => isHttps(discovered) || !isHttps(address),
 };
 

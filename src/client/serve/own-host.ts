@@ -1,4 +1,4 @@
-import { isLoopback } from '../../shared/base/loopback.ts';
+import { isLoopbackUrl } from '../../shared/base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import { Ending } from '../calls/ending.ts';
@@ -35,7 +35,7 @@ export async function ownHost(
   if (bound && isOneAddress(bound)) return bound;
   if (process.env.MANIFEST_ADDRESS) return checkedHost(process.env.MANIFEST_ADDRESS);
   const [only = ''] = members.length === 1 ? members : [];
-  const mayBeAgent = /^http:/i.test(only) && URL.canParse(only) && isLoopback(new URL(only).hostname);
+  const mayBeAgent = /^http:/i.test(only) && isLoopbackUrl(only);
   const ofAgent = mayBeAgent && (await agentHost(only, signal));
   if (ofAgent) return ofAgent;
   for (const family of bound === '0.0.0.0' ? ([4] as const) : ([4, 6] as const)) {

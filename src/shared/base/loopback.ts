@@ -1,6 +1,12 @@
+import { parseUrl } from './parse-url.ts';
+
 /** Whether a host name or IP address refers to the local machine. IPv6 addresses may have brackets. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|.*\.localhost|127\.[\d.]+|\[?::1\]?)$/i.test(host);
+}
+
+export function isLoopbackUrl(address: string): boolean {
+  return isLoopback(parseUrl(address)?.hostname ?? '');
 }
 
 /**
@@ -8,8 +14,8 @@ export function isLoopback(host: string): boolean {
  * `localhost`, which a remote browser cannot use, so it is replaced by `hostname`.
  */
 export function addressFrom(hostname: string, address: string): string {
-  if (!URL.canParse(address)) return address;
-  const url = new URL(address);
+  const url = parseUrl(address);
+  if (!url) return address;
   if (isLoopback(url.hostname) && !isLoopback(hostname)) url.hostname = hostname;
   return url.origin;
 }
