@@ -19,26 +19,26 @@ from . import green
 from .end_reasons import reason_of_exception, reason_of_signal, uncaught_exception
 from .errors import OutcomeUnknownError
 from .loop_signals import LoopSignals
+from .own_handlers import SIGNALS, OwnHandler, call_handler
 
 if TYPE_CHECKING:
     from .heartbeats_async import AsyncHeartbeatManager
 
 _logger = logging.getLogger("chora_manifest_client")
 
-SIGNALS = (signal.SIGTERM, signal.SIGINT)
-
 #: Between the deregistration and the signal. In this time, clients learn that the instance is gone, and the program
 #: continues to serve them.
 PROPAGATION_SECONDS = 0.2
 
 
-class _SignalHandler:
+class _SignalHandler(OwnHandler):
     """Handles one signal for all registrations of the process. The handler that was set before receives it last.
 
     If the program sets another handler, later registrations get a new one in front of it.
     """
 
     def __init__(self, number: int, previous: Any) -> None:
+        super().__init__(self._on_signal, {number: previous})
         self._number = number
         self._previous = previous
         self._registrations: List[ExitHandlers] = []
@@ -53,7 +53,7 @@ class _SignalHandler:
         # Signals that are ignored stay ignored, as under nohup. A handler that is not from Python cannot be called.
         if previous is None or previous is signal.SIG_IGN:
             return None
-        if isinstance(previous, cls):
+        if isinstance(previous, cls) and not previous.is_inherited:
             return previous
         handler = cls(number, previous)
         signal.signal(number, handler)
@@ -77,7 +77,7 @@ class _SignalHandler:
         handler: Any = signal.getsignal(self._number)
         return handler is not self
 
-    def __call__(self, _: int, frame: Optional[FrameType]) -> None:
+    def _on_signal(self, _: int, frame: Optional[FrameType]) -> None:
         registrations = list(self._registrations)
         is_repeated = any(each.is_releasing or each.is_propagating for each in registrations)
         if not self._is_delayed:
@@ -91,7 +91,9 @@ class _SignalHandler:
 
     def pass_on_delayed(self, frame: Optional[FrameType] = None) -> None:
         """Lets the program handle the signal, as soon as no registration needs more time."""
-        if not self._is_delayed or any(each.is_registering or each.is_releasing for each in self._registrations):
+        if not self._is_delayed or self.is_inherited:
+            return
+        if any(each.is_registering or each.is_releasing for each in self._registrations):
             return
         if any(each.is_propagating for each in self._registrations) and self._begin_propagation():
             return
@@ -123,16 +125,7 @@ class _SignalHandler:
             os.kill(os.getpid(), self._number)
 
     def _pass_on(self, frame: Optional[FrameType]) -> None:
-        if callable(self._previous):
-            LoopSignals.pass_on(self._number)
-            self._previous(self._number, frame)
-        else:
-            # The default action: the process ends by this signal.
-            signal.signal(self._number, signal.SIG_DFL)
-            os.kill(os.getpid(), self._number)
-            # The first process of a container ignores signals that it does not handle.
-            if os.getpid() == 1:
-                os._exit(128 + self._number)
+        call_handler(self._previous, self._number, frame)
 
 
 class ExitHandlers:

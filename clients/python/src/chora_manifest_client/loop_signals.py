@@ -34,8 +34,7 @@ class LoopSignals:
         """Called at the beginning of a block."""
         current = cls._current
         if current is None or current._loop is not loop:
-            if current is not None:
-                current._abandon()
+            cls.abandon()
             current = cls._current = cls(loop, is_withheld)
         current._blocks += 1
         current.take_over()
@@ -44,10 +43,10 @@ class LoopSignals:
     def leave(self) -> None:
         """Called at the end of a block."""
         self._blocks -= 1
-        if self._blocks > 0 or LoopSignals._current is not self:
+        if self._blocks > 0 or not self._is_in_use:
             return
-        LoopSignals._current = None
         self.take_over()
+        LoopSignals._current = None
         signal.set_wakeup_fd(self._loop_fd)
         self._loop.remove_reader(self._reading)
         self._read()
@@ -55,6 +54,8 @@ class LoopSignals:
 
     def take_over(self) -> bool:
         """Returns false if the loop read the signals until now: ``add_signal_handler`` and uvloop set the file descriptor."""
+        if not self._is_in_use:
+            return True
         latest_fd = signal.set_wakeup_fd(self._writing.fileno())
         if latest_fd == self._writing.fileno():
             return True
@@ -65,16 +66,23 @@ class LoopSignals:
     def pass_on(cls, number: int) -> None:
         """Calls the handler that the program has given to the event loop, if there is one."""
         current = cls._current
-        # A forked child has the file descriptor of its parent.
-        if current is not None and current._owner_pid == os.getpid() and current.take_over():
+        if current is not None and current._is_in_use and current.take_over():
             current._write(number)
 
-    def _abandon(self) -> None:
-        """The event loop has ended within a block."""
+    @classmethod
+    def abandon(cls) -> None:
+        """Called if the event loop has ended within a block, and in a forked child, which must not write to its parent."""
+        current, cls._current = cls._current, None
+        if current is None:
+            return
         latest_fd = signal.set_wakeup_fd(-1)
-        if latest_fd != self._writing.fileno():
+        if latest_fd != current._writing.fileno():
             signal.set_wakeup_fd(latest_fd)
-        self._close()
+        current._close()
+
+    @property
+    def _is_in_use(self) -> bool:
+        return LoopSignals._current is self and self._owner_pid == os.getpid()
 
     def _close(self) -> None:
         self._reading.close()

@@ -8,12 +8,12 @@ import queue
 import signal
 import threading
 import time
-from typing import Any, Callable, Dict, Optional, Tuple
+from typing import Callable, Optional, Tuple
 
 from .. import fork_safety
 from ..end_reasons import reason_of_exception, reason_of_signal
 from ..errors import ValidationError
-from ..exit_handlers import SIGNALS
+from ..own_handlers import SIGNALS, OwnHandler
 from ..registered import RegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
 from .moving import following_address
@@ -37,22 +37,23 @@ class ServerRun:
         self._grace = Grace(grace)
         self._server = control_of(server, service.mark, self._grace)
         self._stopped = threading.Event()
-        self._pid = os.getpid()
         # A queue and not an event, because a signal handler may interrupt any line.
         self._end_reasons: "queue.SimpleQueue[Optional[str]]" = queue.SimpleQueue()
-        self._earlier_handlers: Dict[int, Any] = {}
         self._instance: Optional[RegisteredInstance] = None
         self._failure: Optional[Exception] = None
 
     def run(self) -> None:
         """Returns when the instance is deregistered and the server has stopped."""
-        if threading.current_thread() is threading.main_thread():
-            handled = [number for number in SIGNALS if signal.getsignal(number) not in (None, signal.SIG_IGN)]
-            self._earlier_handlers = {number: signal.signal(number, self._on_signal) for number in handled}
+        earlier = {number: each for number in SIGNALS if (each := signal.getsignal(number)) is not None}
+        handler = OwnHandler(lambda number, _: self._end(reason_of_signal(number)), earlier)
+        is_main = threading.current_thread() is threading.main_thread()
+        handled = [number for number, each in earlier.items() if is_main and each is not signal.SIG_IGN]
+        for number in handled:
+            signal.signal(number, handler)
         keeper = fork_safety.daemon_thread(self._keep, "manifest-serve")
         keeper.start()
         try:
-            self._server.run(self._on_signal)
+            self._server.run(handler)
         except BaseException as error:
             self._end(reason_of_exception(error))
             raise
@@ -60,21 +61,10 @@ class ServerRun:
             self._stopped.set()
             self._end(None)
             keeper.join()
-            self._restore_handlers()
+            for number in handled:
+                signal.signal(number, earlier[number])
         if self._failure is not None:
             raise self._failure
-
-    def _restore_handlers(self) -> None:
-        for number, handler in self._earlier_handlers.items():
-            signal.signal(number, handler)
-
-    def _on_signal(self, number: int, _: Any) -> None:
-        if os.getpid() == self._pid:
-            self._end(reason_of_signal(number))
-        elif number in self._earlier_handlers:
-            # A forked child has inherited this handler, but the service belongs to its parent.
-            self._restore_handlers()
-            signal.raise_signal(number)
 
     def _end(self, reason: Optional[str]) -> None:
         self._end_reasons.put(reason)
