@@ -111,4 +111,9 @@ export const tools: readonly Tool[] = [
     file: 'scripts/release/fixtures.ts',
     before: build,
   },
+  {
+    name: 'record-logs',
+    summary: 'Records logs with what a released build computes from them.',
+    file: 'test/state/registry/recorded-logs/recorder/main.ts',
+  },
 ];

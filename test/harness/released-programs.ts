@@ -12,6 +12,19 @@ const run = promisify(execFile);
 /** Members of these releases must work in one cluster with those of this build. */
 export const releasedCommits = { '0.1.0': '501206137b8d16113119beb5628b923f663e6e2c' };
 
+/** The commit of each release, by the greatest feature level that it has. */
+export const commitOfLevel = {
+  6: '501206137b8d16113119beb5628b923f663e6e2c',
+  8: '1be5c1965ec67993680063bb64dad8db892762b1',
+  9: 'd89fd7f691e7b146f1ede8868b467dce2774d773',
+  10: 'c83a7da6d484c72c79139407ea8620a654b591aa',
+  11: '5fa78befd5fb6e4c980584f42b3120637f412b57',
+  12: '774d2de977f55a776e85c1b2115aca6c4907dd59',
+  13: '00dac9763577af139f512e751e48d5fb4979272e',
+  14: 'e76efc8a948e7273335cb427bb30857860bacaae',
+  15: '55e6d2f05ecb017fed78065e13aa12d7686779af',
+} as const;
+
 /** This release has checks and Consul's API at feature level 8, without thresholds. */
 export const firstCommitWithChecks = '1be5c1965ec67993680063bb64dad8db892762b1';
 

@@ -8,27 +8,22 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { owningNodeKey } from '../../../src/shared/replicated/access/node-limits.ts';
 import { firstLevel, latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { commandTypes } from '../../../src/state/registry/command-table.ts';
-import type { RegistryLimits } from '../../../src/state/registry/memories.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { checkOut, commitOfLevelFourteen, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { isLongRun } from '../../long-run.ts';
-import { sessionRequest } from '../../state/registry/locks/lock-commands.ts';
-import { RandomCluster } from './same-results/random-cluster.ts';
-import { type Build, importBuild, TwinMachines } from './same-results/twin-machines.ts';
+import { type Build, importBuild } from '../../state/registry/recorded-logs/build-machine.ts';
+import { leaveLargeRemains } from './same-results/large-remains.ts';
+import { RandomCluster, smallLimits } from './same-results/random-cluster.ts';
+import { TwinMachines } from './same-results/twin-machines.ts';
 
 const peerCheckout = process.env.TEST_PEER_CHECKOUT;
 const lastLevel = peerCheckout ? latestLevel : latestReleasedLevel;
 const levels = Array.from({ length: lastLevel - firstLevel + 1 }, (_, at) => firstLevel + at);
 const seeds = Array.from({ length: isLongRun ? 10 : 1 }, (_, at) => at + 1);
-
-/** These limits are small, so that the memories forget again and again. */
-const limits: RegistryLimits = { tombstoneMs: 60_000, tombstoneMax: 4, requestMemoryMs: 8_000, requestMemoryMax: 15 };
 
 let own: Build;
 let peer: Build;
@@ -52,7 +47,7 @@ beforeAll(async () => {
 test.each(levels.flatMap((level) => seeds.map((seed) => [level, seed])))(
   'a cluster that is founded at level %i has the same results, events and snapshots (seed %i)',
   (level, seed) => {
-    const cluster = new RandomCluster(new TwinMachines(own, peer, limits), 100 * seed + level, level);
+    const cluster = new RandomCluster(new TwinMachines(own, peer, smallLimits), 100 * seed + level, level, lastLevel);
     // The early levels have few commands.
     cluster.run(level < 8 ? 150 : 1_000);
     cluster.restoreBackup();
@@ -65,7 +60,7 @@ test.each(levels.flatMap((level) => seeds.map((seed) => [level, seed])))(
 test.each(seeds)(
   'so does a cluster that passes through all levels, with every command and refusal (seed %i)',
   (seed) => {
-    const cluster = new RandomCluster(new TwinMachines(own, peer, limits), seed, firstLevel);
+    const cluster = new RandomCluster(new TwinMachines(own, peer, smallLimits), seed, firstLevel, lastLevel);
     for (const level of levels) {
       cluster.raiseLevel(level);
       cluster.run(level < lastLevel ? 100 : 2_000);
@@ -83,28 +78,6 @@ test.each(seeds)(
     expect([...commandTypes, ...refusals].filter((each) => !cluster.seen.has(each))).toEqual([]);
   },
 );
-
-/** Returns commands that leave a large tombstone, a large tombstone with a drain, and a large lost lock. */
-function leaveLargeRemains(number: number): Command[] {
-  const text = String(number).padEnd(1_000_000, 'x');
-  const session = sessionRequest(`s${number}`, { node: text, lockDelayNs: 0 });
-  const lock = { verb: 'lock', key: 'leader', value: Buffer.from(''), flags: '0', session: session.id } as const;
-  const removals = [{ weight: 7 }, { draining: true, restart: true }].flatMap((change, at): Command[] => {
-    const key = { name: 'web', id: `${at}-${text}` };
-    const added = registration(key.name, key.id, { [owningNodeKey]: 'h1' });
-    return [
-      { type: 'register', registration: added, validateDependencies: false },
-      { type: 'set-maintenance', ...key, ...change },
-      { type: 'deregister', ...key, leaseId: null },
-    ];
-  });
-  return [
-    ...removals,
-    { type: 'create-session', session, maxBytes: 1e9 },
-    { type: 'transact-keys', operations: [lock], quota: { keys: 100, bytes: 1e9 } },
-    { type: 'destroy-session', id: session.id },
-  ];
-}
 
 test.runIf(isLongRun)('the limits in bytes begin at the same levels', () => {
   const twins = new TwinMachines(own, peer);

@@ -1,16 +1,37 @@
-import type { Command, CommandResult } from '../../../../src/shared/replicated/machine.ts';
+import type { ProjectedState } from '../../../../src/projections/roster/projected-state.ts';
+import type { Command, CommandResult, Stamp } from '../../../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../../../src/state/registry/commands.ts';
 import { levelOf } from '../../../../src/state/registry/levels.ts';
+import type { RegistryLimits } from '../../../../src/state/registry/memories.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { RandomLog } from '../../../state/registry/random-commands.ts';
 import { HostCommands } from './host-commands.ts';
-import type { TwinMachines } from './twin-machines.ts';
+
+/** The state machines of two builds, which get the same steps. */
+export interface Machines {
+  readonly state: ProjectedState;
+  apply(requestId: string, command: Command, stamp: Stamp): CommandResult;
+  compareSnapshots(): void;
+  restartFromSnapshot(): void;
+  takeBackup(): void;
+  /** Begins a new cluster from the latest backup. Its first command must open a term. */
+  restoreBackup(wallMs: number): void;
+}
+
+/** These limits are small, so that the memories forget again and again. */
+export const smallLimits: RegistryLimits = {
+  tombstoneMs: 60_000,
+  tombstoneMax: 4,
+  requestMemoryMs: 8_000,
+  requestMemoryMax: 15,
+};
 
 /** Plays the life of a cluster on two state machines: random commands, repeated requests, restarts and restores. */
 export class RandomCluster {
   /** The types of the applied commands and of their results, and the codes of the refusals. */
   readonly seen = new Set<string>();
-  readonly #twins: TwinMachines;
+  readonly #twins: Machines;
+  readonly #lastLevel: number;
   readonly #random: SeededRandom;
   readonly #general: RandomLog;
   readonly #hosts: HostCommands;
@@ -18,7 +39,9 @@ export class RandomCluster {
   #leaseMs = 0;
   #requests = 0;
 
-  constructor(twins: TwinMachines, seed: number, featureLevel: number) {
+  /** @param lastLevel the greatest feature level whose commands both builds know */
+  constructor(twins: Machines, seed: number, featureLevel: number, lastLevel: number) {
+    this.#lastLevel = lastLevel;
     this.#twins = twins;
     this.#random = new SeededRandom(seed);
     this.#general = new RandomLog(seed);
@@ -46,9 +69,9 @@ export class RandomCluster {
 
   /** Takes a backup, runs some commands that the backup lacks, and restores it. */
   restoreBackup(): void {
-    const backup = this.#twins.compareSnapshots();
+    this.#twins.takeBackup();
     this.run(20);
-    this.#twins.restoreBackup(backup, this.#wallMs);
+    this.#twins.restoreBackup(this.#wallMs);
     this.#apply({ type: 'open-term', term: 1, coldStart: true });
   }
 
@@ -57,7 +80,9 @@ export class RandomCluster {
     const { state } = this.#twins;
     for (;;) {
       const command = this.#random.integer(5) < 2 ? this.#chooseGeneralCommand() : this.#hosts.next(state);
-      if (levelOf(command) <= state.position.featureLevel || this.#random.integer(10) === 0) return command;
+      const level = levelOf(command);
+      if (level > this.#lastLevel) continue;
+      if (level <= state.position.featureLevel || this.#random.integer(10) === 0) return command;
     }
   }
 

@@ -1,70 +1,27 @@
-import { join } from 'node:path';
 import { expect } from 'vitest';
 import { numbersOfRestore } from '../../../../src/member/backup/backup-files.ts';
 import type { ProjectedState } from '../../../../src/projections/roster/projected-state.ts';
-import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import type { Command, CommandResult, Stamp } from '../../../../src/shared/replicated/machine.ts';
 import type { RegistryLimits } from '../../../../src/state/registry/memories.ts';
-import { withHeader } from '../../../../src/state/registry/snapshot.ts';
+import { headerOf, withHeader } from '../../../../src/state/registry/snapshot.ts';
+import { type Build, BuildMachine } from '../../../state/registry/recorded-logs/build-machine.ts';
+import type { Machines } from './random-cluster.ts';
 
-/** The modules of one checkout that make up its state machine. */
-export type Build = typeof import('../../../../src/projections/roster/projected-state.ts') &
-  typeof import('../../../../src/state/registry/commands.ts') &
-  typeof import('../../../../src/state/registry/levels.ts') &
-  typeof import('../../../../src/state/registry/snapshot.ts');
-
-const modules = [
-  'projections/roster/projected-state',
-  'state/registry/commands',
-  'state/registry/levels',
-  'state/registry/snapshot',
-];
-
-export async function importBuild(checkout: string): Promise<Build> {
-  const loaded = await Promise.all(modules.map((path) => import(join(checkout, `src/${path}.ts`))));
-  return Object.assign({}, ...loaded);
-}
-
-class Machine {
-  readonly #build: Build;
-  readonly #limits: Partial<RegistryLimits>;
-  state: ProjectedState;
-
-  constructor(build: Build, limits: Partial<RegistryLimits>) {
-    this.#build = build;
-    this.#limits = limits;
-    this.state = build.emptyState(limits);
-  }
-
-  /** Returns all that the command has shown: its level, its bytes, its result, its events and its changes of locks. */
-  apply(requestId: string, command: Command, stamp: Stamp) {
-    const bytes = Buffer.from(this.#build.encodeCommand(requestId, command, stamp));
-    const outcome = this.state.apply(this.state.appliedIndex + 1, bytes);
-    const lockChanges = this.state.takeLockChanges();
-    return { level: this.#build.levelOf(command), bytes: bytes.toString('base64'), ...outcome, lockChanges };
-  }
-
-  /** The snapshot has no rosters, because a release may correct their rules. */
-  takeSnapshot(): Buffer {
-    const capture = this.#build.replicatedPartOf(inOneGo(this.state.capturing()));
-    return Buffer.concat([...this.#build.encodeCapture(capture)]);
-  }
-
-  load(snapshot: Uint8Array): void {
-    const decoder = new this.#build.CaptureDecoder();
-    decoder.push(snapshot);
-    this.state = inOneGo(this.#build.restoringState(decoder.finish(), this.#limits));
-  }
+/** Returns the outcome of a command, with the level and the bytes that the machine's build gives it. */
+function applyTo(machine: BuildMachine, requestId: string, command: Command, stamp: Stamp) {
+  const bytes = Buffer.from(machine.build.encodeCommand(requestId, command, stamp));
+  return { level: machine.build.levelOf(command), bytes: bytes.toString('base64'), ...machine.apply(bytes) };
 }
 
 /** Gives the state machines of two builds the same commands, and fails at their first difference. */
-export class TwinMachines {
-  readonly #own: Machine;
-  readonly #peer: Machine;
+export class TwinMachines implements Machines {
+  readonly #own: BuildMachine;
+  readonly #peer: BuildMachine;
+  #backup: Buffer = Buffer.alloc(0);
 
   constructor(own: Build, peer: Build, limits: Partial<RegistryLimits> = {}) {
-    this.#own = new Machine(own, limits);
-    this.#peer = new Machine(peer, limits);
+    this.#own = new BuildMachine(own, limits);
+    this.#peer = new BuildMachine(peer, limits);
   }
 
   get state(): ProjectedState {
@@ -72,8 +29,8 @@ export class TwinMachines {
   }
 
   apply(requestId: string, command: Command, stamp: Stamp): CommandResult {
-    const own = this.#own.apply(requestId, command, stamp);
-    const expected = this.#peer.apply(requestId, command, stamp);
+    const own = applyTo(this.#own, requestId, command, stamp);
+    const expected = applyTo(this.#peer, requestId, command, stamp);
     if (JSON.stringify(own) !== JSON.stringify(expected)) {
       const message = `${this.#place} is ${JSON.stringify(command).slice(0, 2_000)}`;
       expect(JSON.stringify(own, null, 1), message).toBe(JSON.stringify(expected, null, 1));
@@ -96,10 +53,12 @@ export class TwinMachines {
     for (const machine of [this.#own, this.#peer]) machine.load(snapshot);
   }
 
-  /** Begins a new cluster from a backup. Its first command must open a term. */
-  restoreBackup(backup: Buffer, wallMs: number): void {
-    const header = JSON.parse(backup.toString('utf8', 0, backup.indexOf('\n')));
-    const snapshot = withHeader(backup, numbersOfRestore(header, wallMs));
+  takeBackup(): void {
+    this.#backup = this.compareSnapshots();
+  }
+
+  restoreBackup(wallMs: number): void {
+    const snapshot = withHeader(this.#backup, numbersOfRestore(headerOf(this.#backup), wallMs));
     for (const machine of [this.#own, this.#peer]) machine.load(snapshot);
   }
 

@@ -1,0 +1,108 @@
+/** Each scenario becomes one recording. A release adds one for its level, and a changed rule adds one if no log reaches it. */
+
+import { firstLevel } from '../../../../../src/shared/replicated/feature-levels.ts';
+import { decodeCommand } from '../../../../../src/state/registry/commands.ts';
+import { levelOf } from '../../../../../src/state/registry/levels.ts';
+import type { RegistryLimits } from '../../../../../src/state/registry/memories.ts';
+import { SeededRandom } from '../../../../consensus/transport/random-messages.ts';
+import { commitOfLevel } from '../../../../harness/released-programs.ts';
+import { HostRegistrations, hosts } from '../../../../process/releases/same-results/host-registrations.ts';
+import { leaveLargeRemains } from '../../../../process/releases/same-results/large-remains.ts';
+import { RandomCluster, smallLimits } from '../../../../process/releases/same-results/random-cluster.ts';
+import { RestartLog } from '../../restart-log.ts';
+import { playProcesses } from './processes.ts';
+import type { Recorder } from './recorder.ts';
+import { playSessions } from './sessions.ts';
+
+interface Scenario {
+  /** The released build that computes the digests. */
+  readonly commit: string;
+  /** The feature level at which the log begins. */
+  readonly level: number;
+  readonly limits?: RegistryLimits;
+  readonly play: (recorder: Recorder) => void;
+}
+
+/** Returns the commit and the level of the first release that has a feature level. */
+function findRelease(level: number): { readonly commit: string; readonly lastLevel: number } {
+  const [lastLevel, commit] = Object.entries(commitOfLevel).find(([each]) => Number(each) >= level) ?? [];
+  if (!commit) throw new Error(`No release has the level ${level}. Add it to test/harness/released-programs.ts.`);
+  return { commit, lastLevel: Number(lastLevel) };
+}
+
+/** Founds a cluster at `level`, and lets the first release with `lastLevel` apply the commands that `play` sends. */
+function directed(level: number, play: Scenario['play'], lastLevel = level): Scenario {
+  return {
+    commit: findRelease(lastLevel).commit,
+    level,
+    play(recorder) {
+      recorder.send({ type: 'open-term', term: 1, coldStart: false, featureLevel: level });
+      play(recorder);
+    },
+  };
+}
+
+function random(level: number): Scenario {
+  const { commit, lastLevel } = findRelease(level);
+  return {
+    commit,
+    level,
+    limits: smallLimits,
+    play(recorder) {
+      const cluster = new RandomCluster(recorder, 100 + level, level, lastLevel);
+      // The early levels have few commands.
+      cluster.run(level < 8 ? 150 : 1_000);
+      cluster.restoreBackup();
+      cluster.run(100);
+      playRestarts(recorder, level);
+    },
+  };
+}
+
+/** Adds many routine instances with cold starts and large batches of heartbeats. */
+function playRestarts(recorder: Recorder, level: number): void {
+  const log = new RestartLog(level);
+  for (let count = 0; count < 150; count++) {
+    const { command } = decodeCommand(log.next(recorder.state));
+    if (command.type !== 'raise-level' && levelOf(command) <= level) recorder.send(command);
+  }
+}
+
+/** Raises one cluster through all levels. It also gets some commands that are above its level at the time. */
+function upgrades(lastLevel: number): Scenario {
+  return {
+    commit: findRelease(lastLevel).commit,
+    level: firstLevel,
+    limits: smallLimits,
+    play(recorder) {
+      const cluster = new RandomCluster(recorder, 1, firstLevel, lastLevel);
+      for (let level = firstLevel; level <= lastLevel; level++) {
+        cluster.raiseLevel(level);
+        cluster.run(150);
+      }
+    },
+  };
+}
+
+/** Exceeds the limits in bytes for tombstones and lost locks, which this level does not have yet. */
+function playLargeRemains(recorder: Recorder): void {
+  for (let round = 0; round < 10; round++) for (const command of leaveLargeRemains(round)) recorder.send(command);
+}
+
+/** Stores instances with `prod` in Consul's `Meta`, which the rise to level 14 moves to production. */
+function playStoredProduction(recorder: Recorder): void {
+  const registrations = new HostRegistrations(new SeededRandom(1));
+  for (const host of hosts.flatMap((each) => [each, each, each, each]))
+    recorder.send({ type: 'register', registration: registrations.makeConsul(host), validateDependencies: false });
+  recorder.send({ type: 'raise-level', featureLevel: 14 });
+}
+
+export const scenarios: Readonly<Record<string, Scenario>> = {
+  ...Object.fromEntries([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15].map((level) => [`level-${level}`, random(level)])),
+  'level-11-large-remains': directed(11, playLargeRemains),
+  'level-13-stored-production': directed(13, playStoredProduction, 14),
+  'level-14-processes': directed(14, playProcesses),
+  'level-15-processes': directed(15, playProcesses),
+  'level-15-sessions': directed(15, playSessions),
+  'upgrades-to-15': upgrades(15),
+};
