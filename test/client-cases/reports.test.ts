@@ -3,7 +3,6 @@
  * lines of `report`, or no report. A line has the instance, its failures and calls, the kind of failure, and the unsent calls.
  * It ends with the failures and the number of the first attempts if they differ from those of all attempts, and with "mixed".
  * An entry of `attempts` makes calls without retries. One of `calls` begins at an instance, and has an outcome for each attempt.
- * In a step with `older`, the member is of that release, and must refuse `refused` reports, which is 0 by default.
  */
 
 import { readFileSync } from 'node:fs';
@@ -23,8 +22,6 @@ interface Step {
   timers?: number;
   wait_ms?: number;
   error?: ErrorCode;
-  older?: string;
-  refused?: number;
   report?: string[];
 }
 
@@ -34,14 +31,9 @@ const cases = JSON.parse(readFileSync(new URL('report-cases.json', import.meta.u
   steps: Step[];
 }[];
 
-const fieldsByRelease: [release: string, added: string[]][] = [
-  ['0.7.0', ['unsent', 'shortage']],
-  ['0.8.0', ['first_attempts', 'first_failures', 'mixed_failures']],
-];
-
-function formatLine(counts: InstanceCalls, isToOlderMember: boolean): string {
+function formatLine(counts: InstanceCalls): string {
   const { name, id, failures, calls, failure, unsent, shortage, first_attempts, first_failures } = counts;
-  const differs = !isToOlderMember && (first_attempts !== calls || first_failures !== failures);
+  const differs = first_attempts !== calls || first_failures !== failures;
   const parts = [
     `${name}/${id} ${failures}/${calls}`,
     failure,
@@ -55,8 +47,6 @@ function formatLine(counts: InstanceCalls, isToOlderMember: boolean): string {
 class Scene {
   nowMs = 0;
   error: ErrorCode | undefined;
-  older: string | undefined;
-  refused = 0;
   readonly timers: { atMs: number; run: () => void }[] = [];
   readonly reports: CallReport[] = [];
   readonly #balancers: Record<string, Balancer>;
@@ -69,15 +59,6 @@ class Scene {
     };
     const facilities = { monotonicMs: () => this.nowMs, random: () => 0, after };
     const send = async (report: CallReport) => {
-      const known = [undefined, 'connection', 'timeout', '502', '503', '504'];
-      const hasNewKind = this.older === '0.5.0' && !report.instances.every(({ failure }) => known.includes(failure));
-      const unknown = fieldsByRelease.flatMap(([release, fields]) =>
-        this.older && this.older < release ? fields : [],
-      );
-      if (hasNewKind || report.instances.some((each) => unknown.some((field) => field in each))) {
-        this.refused++;
-        throw new RegistryError('validation_error', 'Unknown kind.');
-      }
       this.reports.push(report);
       if (this.error) throw new RegistryError(this.error, 'Refused.');
     };
@@ -101,16 +82,8 @@ class Scene {
     return balancer;
   }
 
-  async play({
-    change = {},
-    attempts = [],
-    calls = [],
-    timers,
-    wait_ms = 10_000,
-    error,
-    older,
-  }: Step): Promise<string[][]> {
-    [this.error, this.older, this.refused] = [error, older, 0];
+  async play({ change = {}, attempts = [], calls = [], timers, wait_ms = 10_000, error }: Step): Promise<string[][]> {
+    this.error = error;
     for (const [key, fields] of Object.entries(change)) this.list(key, fields);
     for (const [session, count, outcome] of attempts) {
       const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', isBodyUsed: () => true, session };
@@ -127,7 +100,7 @@ class Scene {
     this.nowMs += wait_ms;
     while (this.timers[0] && this.timers[0].atMs <= this.nowMs) this.timers.shift()?.run();
     await new Promise(setImmediate);
-    return this.reports.splice(0).map(({ instances }) => instances.map((each) => formatLine(each, Boolean(older))));
+    return this.reports.splice(0).map(({ instances }) => instances.map(formatLine));
   }
 }
 
@@ -135,6 +108,5 @@ test.each(cases)('$title', async ({ nameless, steps }) => {
   const scene = new Scene(nameless);
   for (const [at, step] of steps.entries()) {
     expect(await scene.play(step), `step ${at}`).toEqual(step.report ? [step.report] : []);
-    expect(scene.refused, `the refused reports of step ${at}`).toBe(step.refused ?? 0);
   }
 });

@@ -19,12 +19,10 @@ from chora_manifest_client.testing import TestRegistry
 
 CASES = json.loads((support.PROJECT / "../../test/client-cases/report-cases.json").read_text(encoding="utf-8"))
 
-FIELDS_BY_RELEASE = {"0.7.0": ("unsent", "shortage"), "0.8.0": ("first_attempts", "first_failures", "mixed_failures")}
 
-
-def line_of(counts: Any, is_to_older_member: bool) -> str:
+def line_of(counts: Any) -> str:
     parts = {"name": "{name}/{id} {failures}/{calls}", "failure": "{failure}", "unsent": "{unsent} without {shortage}"}
-    if not is_to_older_member and (counts["first_attempts"], counts["first_failures"]) != (counts["calls"], counts["failures"]):
+    if (counts["first_attempts"], counts["first_failures"]) != (counts["calls"], counts["failures"]):
         parts["first_attempts"] = "first {first_failures}/{first_attempts}"
     parts["mixed_failures"] = "mixed"
     return " ".join(text.format_map(counts) for field, text in parts.items() if field in counts)
@@ -33,7 +31,6 @@ def line_of(counts: Any, is_to_older_member: bool) -> str:
 class Scene:
     def __init__(self, is_nameless: bool) -> None:
         self.now, self.error = 0.0, ""
-        self.older, self.refused = "", 0
         self.timers: List[Any] = []
         self.reports: List[List[str]] = []
         self.records: Dict[str, Any] = {}
@@ -47,13 +44,7 @@ class Scene:
         self.balancers = {name: Balancer(name, settings) for name in ("billing", "mail")}
 
     def send(self, report: Any) -> None:
-        known = (None, "connection", "timeout", "502", "503", "504")
-        has_new_kind = self.older == "0.5.0" and any(each.get("failure") not in known for each in report["instances"])
-        unknown = [field for release, added in FIELDS_BY_RELEASE.items() if "" < self.older < release for field in added]
-        if has_new_kind or any(field in each for each in report["instances"] for field in unknown):
-            self.refused += 1
-            raise ValidationError("validation_error", "Unknown kind.")
-        self.reports.append([line_of(each, bool(self.older)) for each in report["instances"]])
+        self.reports.append([line_of(each) for each in report["instances"]])
         if self.error:
             raise ManifestError(self.error, "Refused.", retryable=self.error == "service_unavailable")
 
@@ -77,7 +68,6 @@ class Rules(unittest.TestCase):
 
     def play(self, scene: Scene, step: Any) -> None:
         scene.error, scene.reports = step.get("error", ""), []
-        scene.older, scene.refused = step.get("older", ""), 0
         for key, change in step.get("change", {}).items():
             scene.listed(key, change)
         for key, count, outcome in step.get("attempts", ()):
@@ -93,7 +83,6 @@ class Rules(unittest.TestCase):
         while scene.timers and scene.timers[0][0] <= scene.now:
             scene.timers.pop(0)[1]()
         self.assertEqual(scene.reports, [step["report"]] if "report" in step else [], step)
-        self.assertEqual(scene.refused, step.get("refused", 0), step)
 
 
 class WithClient(unittest.TestCase):

@@ -12,7 +12,7 @@ from typing import Any, List, Optional, Tuple
 import support
 from support.events import change, event_text
 from support.fake_registry import FakeRegistry
-from support.scripted_server import Behaviour, Received, Respond, ScriptedServer, Stream, refuse
+from support.scripted_server import Respond, ScriptedServer, Stream
 
 from chora_manifest_client import AsyncHeartbeatManager, HeartbeatManager, ManifestClient, ManifestError, ValidationError
 
@@ -71,42 +71,6 @@ class Reasons(Base):
         self.assertEqual(self.last_change(), ("status", "the registry restarted"))
         self.registry.state.advance(61)
         self.assertEqual(self.last_change(), ("expired", "no heartbeat"))
-
-
-class EarlierReleases(Base):
-    def setUp(self) -> None:
-        super().setUp()
-        self.registry.instead = self.reject_new_fields
-        self.register()
-
-    def reject_new_fields(self, request: Received) -> Optional[Behaviour]:
-        for name in ("reason", "cluster_events"):
-            if f"{name}=" in request.path:
-                return refuse(400, "invalid_parameter", field=name)
-        return refuse(400, "validation_error", field="reason") if b"reason" in request.body else None
-
-    def test_writes_succeed_without_their_reason(self) -> None:
-        self.assertTrue(self.client.set_maintenance("s", "a", draining=True, reason="one")["draining"])
-        self.client.deregister("s", "a", reason="two")
-        self.assertEqual(self.last_change(), ("deregistered", None))
-        self.assertIn("lease_id=", [path for method, path in self.registry.log if method == "DELETE"][-1])
-
-    def test_a_deregistration_that_a_newer_member_did_not_confirm_succeeds_at_an_older_one(self) -> None:
-        unconfirmed = refuse(504, "outcome_unknown", retryable=True)
-        rejected = refuse(400, "invalid_parameter", field="reason")
-        with ScriptedServer(unconfirmed, rejected, refuse(404, "service_not_found")) as server:
-            self.client_of(server.url).deregister("s", "a", reason="one")
-        self.assertEqual(len({request.headers["idempotency-key"] for request in server.received}), 1)
-
-    def test_a_rejection_is_repeated_only_once(self) -> None:
-        with ScriptedServer(refuse(400, "invalid_parameter", field="reason")) as server, self.assertRaises(ValidationError):
-            self.client_of(server.url).deregister("s", "a", reason="one")
-        self.assertEqual(len(server.received), 2)
-
-    def test_the_history_and_watches_work_without_the_events_of_the_registry(self) -> None:
-        self.assertNotIn("cluster_events", self.client.history(cluster_events=True))
-        with self.client.watch(initial=True, cluster_events=True) as events:
-            self.assertEqual(next(events).id, "a")
 
 
 class EndsOfBlocks(Base):

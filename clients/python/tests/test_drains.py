@@ -8,16 +8,9 @@ from typing import Any, Dict, List
 import support  # noqa: F401
 from support.scripted_server import Respond, ScriptedServer, refuse
 
-from chora_manifest_client import ManifestClient, ManifestError, ServiceNotFoundError, TooFewInstancesError, ValidationError
+from chora_manifest_client import ManifestClient, ServiceNotFoundError, TooFewInstancesError, ValidationError
 from chora_manifest_client.testing import TestRegistry as Registry
 from chora_manifest_client.testing.drains import refusal_text, shortfall_of
-
-DRAINED = {"name": "billing", "id": "a", "draining": True, "weight": 100, "revision": 7}
-
-
-def unknown_field(field: str) -> Respond:
-    message = f"{field} is not a known field; omit it, or check its spelling."
-    return Respond(400, {"error": "validation_error", "message": message, "field": field})
 
 
 class Base(unittest.TestCase):
@@ -85,17 +78,6 @@ class Requests(Base):
             [("/v1/nodes/db-1/maintenance", {"draining": True, "min_up": 2, "restart": True})],
         )
 
-    def test_an_older_member_gets_no_drain_without_its_minimum(self) -> None:
-        with ScriptedServer(unknown_field("min_up"), Respond(200, DRAINED)) as server:
-            with self.assertRaisesRegex(ValidationError, "Upgrade the members"):
-                self.client_of(server.url).set_maintenance("billing", "a", draining=True, min_up=2)
-        self.assertEqual(len(server.received), 1)
-
-    def test_an_older_member_gets_a_forced_drain_without_the_later_fields(self) -> None:
-        with ScriptedServer(*map(unknown_field, ("reason", "min_up", "force")), Respond(200, DRAINED)) as server:
-            self.client_of(server.url).set_maintenance("billing", "a", draining=True, min_up=2, force=True, reason="fire")
-        self.assertEqual(json.loads(server.received[-1].body), {"draining": True})
-
     def test_expect_stays_in_the_environment_of_the_client(self) -> None:
         with ScriptedServer(Respond(200, {"count": 0, "serving": 0})) as server:
             with ManifestClient(server.url, discover=False, environment="staging") as client:
@@ -104,8 +86,3 @@ class Requests(Base):
             [(each.path, json.loads(each.body)) for each in server.received],
             [("/v1/expectations/billing", {"count": 0, "environment": "staging"})],
         )
-
-    def test_an_older_member_cannot_drain_a_node(self) -> None:
-        with ScriptedServer(refuse(404, "not_found", field="path")) as server:
-            with self.assertRaisesRegex(ManifestError, "Upgrade the members"):
-                self.client_of(server.url).set_node_maintenance("db-1", draining=True)

@@ -246,7 +246,7 @@ class AgeOfCopies(Base):
         for name, region in (("web", "us"), ("api", "us"), ("search", "asia")):
             receive("current", record(name, f"{region}-1", datacenter=region, distance=100))
         receive("synced", {})
-        self.assertEqual(ages(), [0, None, None], "a member of an earlier release reports no ages")
+        self.assertEqual(ages(), [0, None, None], "the watch has not reported any age yet")
         receive("progress", {"copy_ages": [{"datacenter": "us", "age": 120}, {"datacenter": "asia", "age": 600}]})
         self.time.now += HOUR
         self.assertEqual(ages(), [HOUR, HOUR + 120, HOUR + 600])

@@ -98,7 +98,7 @@ export function metaEntry(name: string, { key, value }: Label): readonly [string
   if (name === 'environment' && isFurther(longName(value))) return [environmentKey, longName(value)];
   const rule = metaRules.get(name);
   if (rule && metaProblems({ [name]: value }).length > 0) throw wrongLabel(key, rule);
-  // An older member does not know `prod`, and would give the container no environment.
+  // The meta gets the long name, so that a filter for `production` also finds a container with `prod`.
   return [
     name,
     name === 'environment' && environmentIn({ environment: value }) === 'production' ? 'production' : value,

@@ -1,7 +1,7 @@
 import { Ending } from '../../client/calls/ending.ts';
 import { LogLimit } from '../../shared/base/runtime/log-limit.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { dnsQueryPath, onlyPassingHeader } from '../../shared/listeners/agent-protocol.ts';
+import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
 import { parseName, reversedAddress } from '../../shared/listeners/dns-names.ts';
 import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../shared/listeners/dns-packets.ts';
 import type { Endpoint } from '../../shared/replicated/endpoints.ts';
@@ -43,7 +43,6 @@ export class DnsResolver {
   readonly #options: DnsResolverOptions;
   readonly #warnings = new LogLimit();
   #recursions = 0;
-  #hasWarnedOfOldMember = false;
 
   constructor(options: DnsResolverOptions) {
     this.#options = options;
@@ -157,7 +156,6 @@ export class DnsResolver {
       });
       served.rest?.destroy();
       const isResult = served.status === 200;
-      if (kind === 'passing' && isResult && !served.headers[onlyPassingHeader]) this.#warnOfOldMember();
       // A server can look up each of its visitors, and the agent would keep refreshing all those questions.
       const isForeignAddress = kind === 'reverse' && isResult && !isKnown && !hasAnswers(served.body);
       reply = question && !isForeignAddress ? await memory.learn(question, served) : served;
@@ -169,20 +167,11 @@ export class DnsResolver {
       ending.release();
     }
     if (reply.status === 200) return reply.body;
-    const isTooOld = reply.status === 404;
+    const isGateway = reply.status === 404;
     this.#warn(
-      isTooOld ? 'The member is a gateway, or runs an older release.' : String(parseObject(reply.body).message),
+      isGateway ? 'The member is a gateway, which answers no DNS queries.' : String(parseObject(reply.body).message),
     );
     return reply.status === 401 || reply.status === 403 ? 'REFUSED' : 'SERVFAIL';
-  }
-
-  #warnOfOldMember(): void {
-    if (this.#hasWarnedOfOldMember) return;
-    this.#hasWarnedOfOldMember = true;
-    this.#options.log.warn(
-      {},
-      'a member runs an older release, and ignores dns_config.only_passing until you upgrade it',
-    );
   }
 
   #warn(reason: string): void {

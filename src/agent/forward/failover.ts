@@ -217,7 +217,7 @@ function failureIn({ status, headers, body }: Reply): NoResponseError | null {
 
 /**
  * Whether another member may accept a request that this member has refused. One member can have an old token, or no
- * room for more watches. Members of earlier releases report an outage to Consul's clients with a plain 500.
+ * room for more watches. A plain 500 can be an internal error of one member.
  */
 function isWorthAnother({ status, rest }: Reply, { lane }: Plan): boolean {
   return !rest && (status === 401 || status === 500 || (status === 429 && lane === 'blocking'));

@@ -66,7 +66,7 @@ export class Confirmations {
   readonly #waiting = new Set<Waiter>();
   #isGathering = false;
   #requests = 0;
-  /** The first request goes alone, so that a host with many tokens asks an older or overloaded member only once. */
+  /** The first request goes alone, so that a host with many tokens asks an overloaded member only once. */
   #isServed = false;
   #failuresInARow = 0;
   #suspendedUntilMs = Number.NEGATIVE_INFINITY;

@@ -2,17 +2,11 @@
 
 import { environmentKeyProblems } from '../../shared/model/consul/environment-keys.ts';
 import { environmentRefusalError } from '../../shared/model/environment-errors.ts';
-import type { HostedInstance } from '../../shared/model/nodes/hosted.ts';
-import type { ClusterStatus } from '../../shared/model/service.ts';
-import { environmentIn, standardEnvironmentIn } from '../../shared/replicated/consul/meta.ts';
+import { environmentIn } from '../../shared/replicated/consul/meta.ts';
 import { displacesPreview, refusalOfMove } from '../../shared/replicated/environment-refusals.ts';
-import { capabilitiesAt, levelFor } from '../../shared/replicated/feature-levels.ts';
-import type { MemberRequest } from '../member-link.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';
-import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { HostLog } from './problems.ts';
-import type { Slot } from './slot.ts';
 
 /**
  * Returns the inventory to which a program's registration is added. The members cannot tell such a registration from an
@@ -46,32 +40,4 @@ export function logEnvironmentKeys(log: HostLog, before?: OwnedService, after?: 
   const known = environmentKeyProblems(before?.meta ?? {});
   for (const cause of environmentKeyProblems(after?.meta ?? {}))
     if (!known.includes(cause)) log.warn({ id: after?.id, cause }, 'a service has a mistake in its meta');
-}
-
-/** An older member ignores `Meta.manifest_environment`, and would give the service the calls of other environments. */
-export function needsNewerMembers(service: HostedInstance['service'] | undefined): boolean {
-  const [, given] = Object.entries(service ?? {}).find(([key]) => key.toLowerCase() === 'meta') ?? [];
-  const meta = Object.fromEntries(Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]));
-  return environmentIn(meta) !== standardEnvironmentIn(meta);
-}
-
-/**
- * Asks for the feature level before a slot sends a service that `needsNewerMembers`. Below that level, the slot forgets the
- * ends of such services, because they have never been listed.
- * @throws RefusalError or NoMemberError
- */
-export async function requireNewerMembers(
-  members: MemberCalls,
-  slot: Slot,
-  instance: HostedInstance | null,
-  sender: Pick<MemberRequest, 'token' | 'signal'>,
-): Promise<void> {
-  const { feature_level } = await members.send<ClusterStatus>({ method: 'GET', path: '/v1/cluster', ...sender });
-  if (capabilitiesAt(feature_level).furtherEnvironments) return;
-  slot.endings = slot.endings.filter(({ service }) => !needsNewerMembers(service));
-  if (!needsNewerMembers(instance?.service)) return;
-  throw new RefusalError(
-    503,
-    `The environment of this service needs feature level ${levelFor.furtherEnvironments}, and the cluster has level ${feature_level}. Upgrade all members.`,
-  );
 }

@@ -19,9 +19,8 @@ import type { AttemptListener, Balancer, Target } from './balancer.ts';
 import type { CircuitBreaker } from './circuit-breaker.ts';
 import { addFirstAttempts, FirstAttempts } from './first-attempts.ts';
 import { isShortage } from './outcomes.ts';
-import { CompatibleSender } from './report-sender.ts';
 
-/** An older member, or a token without the right, would refuse the next report too. */
+/** A token without the right would be refused at the next report too. */
 const quietAfterRefusalMs = 300_000;
 
 /** An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time. */
@@ -127,11 +126,9 @@ export class Reporter implements AttemptListener {
   /** The counted services that were called since the last report, or whose report is repeated. A timer runs only while there is one. */
   readonly #due = new Map<Balancer, Tallies>();
   #quietUntilMs = Number.NEGATIVE_INFINITY;
-  readonly #sender: CompatibleSender;
 
   constructor(settings: ReporterSettings) {
     this.#settings = settings;
-    this.#sender = new CompatibleSender((report) => settings.send(report), quietAfterRefusalMs);
   }
 
   note(balancer: Balancer, target: Target, failure: CallFailure | CallerShortage | undefined, isFirst: boolean): void {
@@ -166,7 +163,7 @@ export class Reporter implements AttemptListener {
     const caller = this.#settings.caller();
     if (!caller || counts.length === 0 || nowMs < this.#quietUntilMs) return;
     try {
-      await this.#sender.send({ caller, instances: worstOf(counts) }, nowMs);
+      await this.#settings.send({ caller, instances: worstOf(counts) });
     } catch (error) {
       if (error instanceof RegistryError && !error.retryable) this.#quietUntilMs = nowMs + quietAfterRefusalMs;
     }

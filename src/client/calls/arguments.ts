@@ -96,7 +96,7 @@ export function checkInstance(target: unknown): void {
 }
 
 /**
- * Refuses an invalid reason before it is sent. Protobuf would convert a wrong value, and an older member ignores it.
+ * Refuses an invalid reason before it is sent. Protobuf would convert a wrong value.
  * @throws RegistryError `validation_error`
  */
 export function checkReason(input: unknown): void {

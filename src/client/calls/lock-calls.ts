@@ -1,10 +1,8 @@
 import type { ClaimWait, LockService, LocksPage } from '../../shared/model/locks/lock-service.ts';
 import type { CallOptions, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
-import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { ClaimRecord, LockRecord, LocksQuery } from '../../shared/replicated/locks/locks.ts';
 import { newIdempotencyKey } from './arguments.ts';
 import { type Attempts, type Rules, read, shareOfWait } from './attempts.ts';
-import { isMembersNotFound } from './call-errors.ts';
 import { checkClaim, checkLocksQuery, checkRevocation } from './lock-arguments.ts';
 
 /** A late renewal costs the lock, so it must not wait for other requests. */
@@ -21,9 +19,7 @@ export class LockCalls implements LockService {
 
   async claim(request: unknown, options: CallOptions = {}): Promise<ClaimRecord> {
     const claim = checkClaim(request, 'environment', 'owner', 'ttl', 'queue');
-    return this.#attempts.call(options, { isWrite: true }, ({ locks }, attempt) =>
-      locks.claim(claim, attempt).catch(throwWithUpgradeAdvice),
-    );
+    return this.#attempts.call(options, { isWrite: true }, ({ locks }, attempt) => locks.claim(claim, attempt));
   }
 
   async renew(key: unknown, options: CallOptions = {}): Promise<ClaimRecord> {
@@ -59,15 +55,6 @@ export class LockCalls implements LockService {
   async list(query: LocksQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<LocksPage>> {
     const sent = checkLocksQuery(query);
     const { consistency } = options;
-    return this.#attempts.call(options, read, ({ locks }, attempt) =>
-      locks.list(sent, { ...attempt, consistency }).catch(throwWithUpgradeAdvice),
-    );
+    return this.#attempts.call(options, read, ({ locks }, attempt) => locks.list(sent, { ...attempt, consistency }));
   }
-}
-
-/** An older member knows neither the paths nor the gRPC service of locks. */
-function throwWithUpgradeAdvice(error: unknown): never {
-  if (!isMembersNotFound(error)) throw error;
-  const message = 'The registry runs an older release, which has no locks. Upgrade the members and gateways.';
-  throw new RegistryError('not_found', message);
 }

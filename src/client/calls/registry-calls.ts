@@ -99,11 +99,6 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#attempts.facilities;
   }
 
-  /** @deprecated Use `facilities`. */
-  get environment(): Facilities {
-    return this.facilities;
-  }
-
   get timeoutMs(): number {
     return this.#attempts.timeoutMs;
   }
@@ -222,31 +217,24 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#write(options, write, (member, attempt) => member.setMaintenance(changes, attempt));
   }
 
-  /** @throws RegistryError `not_found` if all members run a release that cannot drain a node */
   async setNodeMaintenance(update: unknown, options: CallOptions = {}): Promise<NodeMaintenanceResult> {
     const changes = jsonCopy(update);
     checkText('node', Object(changes).node);
     checkReason(changes);
     checkGuard(changes);
     return this.#write(options, write, (member, attempt) =>
-      member.setNodeMaintenance(changes, attempt).catch(withUpgradeAdvice('drain a node', 'drain each instance')),
+      member.setNodeMaintenance(changes, attempt).catch(explainUnknownCall),
     );
   }
 
-  /** @throws RegistryError `not_found` if all members run a release without this call */
   async expect(expectation: unknown, options: CallOptions = {}): Promise<ExpectationResult> {
     const stated = withLongNames(jsonCopy(expectation));
     checkText('name', Object(stated).name);
-    const advise = withUpgradeAdvice(
-      'store an expected number of instances',
-      'wait until the alarm ends after an hour',
-    );
-    return this.#write(options, write, (member, attempt) => member.expect(stated, attempt).catch(advise));
+    return this.#write(options, write, (member, attempt) => member.expect(stated, attempt).catch(explainUnknownCall));
   }
 
-  /** @throws RegistryError `not_found` if the member runs a release without this call */
   async reportCalls(report: unknown, options: CallOptions = {}): Promise<void> {
-    // A report takes no place that a heartbeat could need, and an older member does not count as failed.
+    // A report takes no place that a heartbeat could need. A member that does not take reports does not count as failed.
     const rules = { isWrite: true, isUnlimited: true, expectsNotFound: true };
     await this.#attempts.call(options, rules, (member, attempt) => member.reportCalls(report, attempt));
   }
@@ -282,13 +270,10 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#read(options, (member, attempt) => member.history(withLongNames(query), attempt));
   }
 
-  /** @throws RegistryError `not_found` if all members run a release that cannot explain outages */
   async why(query: WhyQuery, options: ReadOptions = {}): Promise<ReadResponse<Explanation>> {
     checkWhyQuery(query);
     return this.#read(options, (member, attempt) =>
-      member
-        .why(withLongNames(query), attempt)
-        .catch(withUpgradeAdvice('explain outages', 'read the history of the service')),
+      member.why(withLongNames(query), attempt).catch(explainUnknownCall),
     );
   }
 
@@ -357,7 +342,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
     options: ReadOptions,
     attempt: (member: RemoteMember, options: ReadOptions) => Promise<Result>,
   ): Promise<Result> {
-    const { longPoll = options.hold, consistency } = options;
+    const { longPoll, consistency } = options;
     if (!longPoll)
       return this.#attempts.call(options, read, (member, given) => attempt(member, { ...given, consistency }));
     const rules = { isWrite: false, isUnlimited: true, waitMs: longPoll.waitMs * shareOfWait };
@@ -389,13 +374,11 @@ const emptyHistory: HistoryPage = {
   interval_seconds: 1,
 };
 
-/** An older member knows neither the path nor the method of a later call. */
-function withUpgradeAdvice(task: string, alternative: string): (error: unknown) => never {
-  return (error) => {
-    if (!isMembersNotFound(error)) throw error;
-    const message = `The registry runs an older release, which cannot ${task}. Upgrade the members and gateways, or ${alternative}.`;
-    throw new RegistryError('not_found', message, { details: { problem: 'older_release' satisfies ErrorProblem } });
-  };
+function explainUnknownCall(error: unknown): never {
+  if (!isMembersNotFound(error)) throw error;
+  const message =
+    'The registry runs an older release, which does not have this call. Upgrade the members and gateways.';
+  throw new RegistryError('not_found', message, { details: { problem: 'older_release' satisfies ErrorProblem } });
 }
 
 function withoutRequest<T>(value: T): ReadResponse<T> {

@@ -4,7 +4,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
 import { countItems, type SourceChange, type SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { checkLeaseId, checkText } from './arguments.ts';
 import { type Attempts, type Rules, read } from './attempts.ts';
-import { isMembersNotFound, isUnknown } from './call-errors.ts';
+import { isUnknown } from './call-errors.ts';
 
 /** A late renewal lets a standby take over, so it must not wait for other requests. */
 const ofHolder: Rules<never> = { isWrite: true, isUnlimited: true };
@@ -19,9 +19,7 @@ export class SourceCalls implements SourceService {
 
   async open(request: unknown, options: CallOptions = {}): Promise<OpenSourceResult> {
     checkText('name', Object(request).name);
-    return this.#attempts.call(options, ofHolder, ({ sources }, attempt) =>
-      sources.open(request, attempt).catch(throwWithUpgradeAdvice),
-    );
+    return this.#attempts.call(options, ofHolder, ({ sources }, attempt) => sources.open(request, attempt));
   }
 
   /**
@@ -37,7 +35,7 @@ export class SourceCalls implements SourceService {
       unanswered++;
       const response = await sources.change(change, attempt).catch((error: unknown) => {
         if (!isUnknown(error)) unanswered--;
-        return throwWithUpgradeAdvice(error);
+        throw error;
       });
       unanswered--;
       return response;
@@ -57,15 +55,6 @@ export class SourceCalls implements SourceService {
 
   async list(options: ReadOptions = {}): Promise<ReadResponse<readonly SourceRecord[]>> {
     const { consistency } = options;
-    return this.#attempts.call(options, read, ({ sources }, attempt) =>
-      sources.list({ ...attempt, consistency }).catch(throwWithUpgradeAdvice),
-    );
+    return this.#attempts.call(options, read, ({ sources }, attempt) => sources.list({ ...attempt, consistency }));
   }
-}
-
-/** An older member knows neither the paths nor the gRPC service of sources. */
-function throwWithUpgradeAdvice(error: unknown): never {
-  if (!isMembersNotFound(error)) throw error;
-  const message = 'The registry runs an older release, which has no sources. Upgrade the members and gateways.';
-  throw new RegistryError('not_found', message);
 }

@@ -12,7 +12,6 @@ export function leaderAmong(instances: readonly InstanceRecord[], environment?: 
   const candidates = instances.filter(
     (record) => record.candidate && (environment === undefined || electionIn(record) === environment),
   );
-  // Below feature level 10, the candidates without an environment have a leader of their own.
   const leaders = candidates.filter(({ leader }) => leader);
   if (environment === undefined && (leaders.length > 1 || new Set(candidates.map(electionIn)).size > 1)) {
     const message = `The service "${candidates[0]?.name}" elects a leader in each of several environments. Pass the environment as the second argument.`;

@@ -8,7 +8,6 @@ import {
   Metadata,
   type MethodDefinition,
 } from '@grpc/grpc-js';
-import type protobuf from 'protobufjs';
 import { trusting } from '../../shared/base/trust.ts';
 import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
 import {
@@ -17,20 +16,16 @@ import {
   registryServiceName,
   serviceOf,
 } from '../../shared/grpc-messages/protocol.ts';
-import { schema } from '../../shared/grpc-messages/schema.ts';
 import { sourcesServiceName } from '../../shared/grpc-messages/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../shared/grpc-messages/watch-messages.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
-import { Ending, onAbort } from '../calls/ending.ts';
-import { maxTimerMs, systemFacilities } from '../calls/facilities.ts';
+import { maxTimerMs } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import type { AbortableSockets } from './abortable-connections.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
-import { type LaterField, laterFieldsIn, unknownFieldError } from './later-fields.ts';
-import { type KnownFields, schemaMethod } from './member-schema.ts';
 
 /**
  * Numbers in metadata take over five times as many bytes as in JSON. A page can have 56 MB, and a page of the history
@@ -72,25 +67,8 @@ const methods = Object.fromEntries(serviceNames.flatMap((name) => Object.entries
 /** Can delay the decoding of a response, so that a long response does not keep other work waiting. */
 type BeforeDecoding = (response: Buffer) => Promise<void> | undefined;
 
-const requestTypes: ReadonlyMap<string, protobuf.Type> = new Map(
-  serviceNames
-    .flatMap((service) => schema.lookupService(service).methodsArray)
-    .map(({ name, resolvedRequestType }) => [name, resolvedRequestType as protobuf.Type]),
-);
-
-/** How long the schema of a member is reused. A member cannot restart with an older release within this time. */
-const schemaValidMs = 1_000;
-
-/** The time for the request for the schema, if the call that needs the schema has no limit. */
-const schemaTimeoutMs = 10_000;
-
 /** The time for a call that only finds out why a connection is not open. */
 const probeTimeoutMs = 10;
-
-type UnaryMethod<Request, Response> = Pick<
-  MethodDefinition<Request, Response>,
-  'path' | 'requestSerialize' | 'responseDeserialize'
->;
 
 /** Sends calls to one address, over one connection at a time. */
 export class Channel {
@@ -103,8 +81,6 @@ export class Channel {
   /** Earlier connections that still have calls. */
   readonly #replaced = new Set<Connection>();
   #isClosed = false;
-  /** The latest request for the member's schema. Calls at about the same time share it. */
-  #schema: { readonly fields: Promise<KnownFields>; readonly untilMs: number } | null = null;
 
   constructor(address: string, ca?: CaSource, beforeDecoding?: BeforeDecoding) {
     this.#beforeDecoding = beforeDecoding;
@@ -115,53 +91,7 @@ export class Channel {
 
   /** @param name the name of a method in the protobuf files */
   call<Response>(name: string, request: unknown, options: CallOptions = {}): Promise<Response> {
-    const method = methods[name] as MethodDefinition<unknown, Response>;
-    const later = laterFieldsIn(requestTypes.get(name) as protobuf.Type, request);
-    if (later.length === 0) return this.#send(method, request, options);
-    const untilMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-    return this.#checkKnown(later, options).then(() =>
-      this.#send(method, request, { ...options, timeoutMs: Math.max(1, untilMs - performance.now()) }),
-    );
-  }
-
-  /** @throws RegistryError `validation_error` if the member would skip a field, or `service_unavailable` without a response */
-  async #checkKnown(
-    fields: readonly LaterField[],
-    { timeoutMs = schemaTimeoutMs, signal }: CallOptions,
-  ): Promise<void> {
-    if (!this.#schema || performance.now() > this.#schema.untilMs) {
-      this.#schema = { fields: this.#readSchema(timeoutMs), untilMs: performance.now() + schemaValidMs };
-    }
-    const reading = this.#schema.fields;
-    // Other calls share the request, so this call only stops waiting for it.
-    const ending = new Ending([signal], timeoutMs, systemFacilities);
-    const known = await new Promise<KnownFields>((resolve, reject) => {
-      reading.then(resolve, reject);
-      onAbort(ending.signal, () => reject(new RegistryError('service_unavailable', `${this.#address}: No response.`)));
-    }).finally(() => ending.release());
-    const unknown = known.size > 0 && fields.find(({ key }) => !known.has(key));
-    if (unknown) throw unknownFieldError(unknown, this.#address);
-  }
-
-  async #readSchema(timeoutMs: number): Promise<KnownFields> {
-    try {
-      return await this.#send(schemaMethod, registryServiceName, { timeoutMs });
-    } catch (thrown) {
-      const { retryable, message, retryAfterSeconds } = thrown as RegistryError;
-      // A proxy may pass on only the services of Manifest. The request is then sent unchecked.
-      if (!retryable) return new Set();
-      this.#schema = null;
-      // The request itself was not sent, so its outcome is known.
-      throw new RegistryError('service_unavailable', message, { retryAfterSeconds });
-    }
-  }
-
-  #send<Request, Response>(
-    method: UnaryMethod<Request, Response>,
-    request: Request,
-    options: CallOptions,
-  ): Promise<Response> {
-    const { path, requestSerialize, responseDeserialize } = method;
+    const { path, requestSerialize, responseDeserialize } = methods[name] as MethodDefinition<unknown, Response>;
     const { signal, timeoutMs } = options;
     const connection = this.#connectionForCall();
     const decode = (bytes: Buffer): Response | Promise<Response> =>
@@ -193,8 +123,6 @@ export class Channel {
   /** Ends without an error when the signal is aborted. */
   async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<StreamedEvent, void> {
     const { path, requestSerialize, responseDeserialize } = methods.Watch as MethodDefinition<unknown, WatchResponse>;
-    const later = laterFieldsIn(requestTypes.get('Watch') as protobuf.Type, request);
-    if (later.length > 0) await this.#checkKnown(later, options);
     const metadata = metadataOf(options);
     const connection = this.#connectionForCall();
     const { client } = connection;
@@ -223,7 +151,7 @@ export class Channel {
   async #replaceIfSilent(connection: Connection): Promise<void> {
     if (this.#isClosed || connection !== this.#connection) return;
     if (connection.client.getChannel().getConnectivityState(false) !== connectivityState.CONNECTING) return;
-    await this.#send(schemaMethod, registryServiceName, { timeoutMs: probeTimeoutMs }).catch(() => {});
+    await this.call('Health', {}, { timeoutMs: probeTimeoutMs }).catch(() => {});
   }
 
   close(): void {

@@ -46,9 +46,7 @@ import { HealthyFirst } from '../../shared/replicated/maintenance.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord, RegistrationResult } from '../../shared/replicated/records.ts';
 import type { SourceChange } from '../../shared/replicated/sources/sources.ts';
-import { isMembersNotFound } from '../calls/call-errors.ts';
 import type { ClientTransport, RemoteMember } from '../calls/member.ts';
-import { cannotGuardError } from '../older-errors.ts';
 import { Channel } from './channel.ts';
 import {
   checkExpectation,
@@ -84,14 +82,7 @@ export function grpcMember(channel: Channel): RemoteMember {
     async setMaintenance(input, options) {
       const { min_up, restart, ...update } = checkMaintenance(input);
       if (min_up === undefined && !restart && !update.run) return call('SetMaintenance', update, options);
-      // The check of later fields is not enough for a guard. A proxy can hide reflection, or pick another member.
-      try {
-        return await call('SetGuardedMaintenance', { ...update, min_up, restart }, options);
-      } catch (error) {
-        if (!isMembersNotFound(error)) throw error;
-        if (!update.force) throw cannotGuardError(min_up === undefined ? 'restart' : 'min_up');
-        return call('SetMaintenance', update, options);
-      }
+      return call('SetGuardedMaintenance', { ...update, min_up, restart }, options);
     },
     setNodeMaintenance: async (update, options) => call('SetNodeMaintenance', checkNodeMaintenance(update), options),
     expect: async (expectation, options) => call('Expect', checkExpectation(expectation), options),

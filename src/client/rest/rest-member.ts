@@ -5,7 +5,6 @@ import type { HistoryQuery } from '../../shared/model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait } from '../../shared/model/locks/lock-service.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
-import type { MaintenanceResult } from '../../shared/model/results.ts';
 import type {
   CallOptions,
   ClusterWatchQuery,
@@ -29,10 +28,8 @@ import type {
 } from '../../shared/replicated/records.ts';
 import type { SourceChange, SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
-import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { parseEvents } from './events.ts';
 import { MemberUrl } from './member-url.ts';
-import { isRejected, withAllEnvironments, withOptional, withoutAllEnvironments } from './optional-fields.ts';
 import { failureOf, type OutgoingRequest, type RestResponse, read, readText, request, send } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
@@ -80,16 +77,7 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     };
   }
 
-  function maintain(update: MaintenanceUpdate, options: CallOptions | undefined): Promise<MaintenanceResult> {
-    return withOptional('force', update, (sent) =>
-      withOptional('reason', sent, ({ name, id, ...body }) => {
-        const path = `${pathOf(name, id)}/maintenance`;
-        return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
-      }),
-    );
-  }
-
-  async function* events(query: ClusterWatchQuery, options: ReadOptions): AsyncGenerator<StreamedEvent, void> {
+  async function* watch(query: ClusterWatchQuery, options: ReadOptions = {}): AsyncGenerator<StreamedEvent, void> {
     const { signal = new AbortController().signal } = options;
     const parameters = withReadOptions(queryOf(query), options);
     const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
@@ -122,27 +110,20 @@ function restMember(given: string, ca: CaSource): RemoteMember {
       call(options, { method: 'PUT', path: '/v1/heartbeat', body, headers: represented, returns: ['lease_renewed'] }),
     heartbeats: (instances, options) =>
       call(options, { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] }),
-    deregister: (target, options) =>
-      withOptional('reason', target as Deregistration, ({ name, id, lease_id, reason }) => {
-        const query = definedIn({ lease_id, reason: reason || undefined });
-        const path = pathOf(name, id);
-        return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
-      }),
+    async deregister(target, options) {
+      const { name, id, lease_id, reason } = target as Deregistration;
+      const query = definedIn({ lease_id, reason: reason || undefined });
+      const path = pathOf(name, id);
+      return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
+    },
     async update(update, options) {
       const { name, id, ...body } = update as InstanceUpdate;
       return call(options, { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] });
     },
-    async setMaintenance(input, options) {
-      const update = input as MaintenanceUpdate;
-      try {
-        return await maintain(update, options);
-      } catch (error) {
-        if (!isUnknownField('min_up', error) && !isUnknownField('restart', error)) throw error;
-        const { min_up, restart, force } = update;
-        if (!force && (min_up !== undefined || restart))
-          throw cannotGuardError(min_up === undefined ? 'restart' : 'min_up');
-        return maintain({ ...update, min_up: undefined, restart: undefined }, options);
-      }
+    async setMaintenance(update, options) {
+      const { name, id, ...body } = update as MaintenanceUpdate;
+      const path = `${pathOf(name, id)}/maintenance`;
+      return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
     },
     async setNodeMaintenance(update, options) {
       const { node, ...body } = update as NodeMaintenanceUpdate;
@@ -162,21 +143,18 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     },
 
     getInstances: async (name, filter = {}, options) =>
-      withAllEnvironments(filter, (sent) => get(options, { query: queryOf(sent), path: `${pathOf(name)}/instances` })),
+      get(options, { query: queryOf(filter), path: `${pathOf(name)}/instances` }),
     list: async (query = {}, options) =>
-      withAllEnvironments(query, (sent) =>
-        get(options, { path: '/v1/services', query: queryOf(sent) }, (response) => ({
-          instances: response.body as readonly InstanceRecord[],
-          ...totalAndNext(response),
-        })),
-      ),
+      get(options, { path: '/v1/services', query: queryOf(query) }, (response) => ({
+        instances: response.body as readonly InstanceRecord[],
+        ...totalAndNext(response),
+      })),
     catalog: async (query = {}, options) =>
       get(options, { path: '/v1/catalog', query: queryOf(query) }, (response) => ({
         services: response.body as readonly ServiceSummary[],
         ...totalAndNext(response),
       })),
-    history: (query = {}, options) =>
-      withOptional('cluster_events', query, (sent) => get(options, { path: '/v1/history', query: queryOf(sent) })),
+    history: async (query = {}, options) => get(options, { path: '/v1/history', query: queryOf(query) }),
     async why({ service, at, environment }, options) {
       const query = queryOf({ environment });
       if (at !== undefined) query.set('at', at);
@@ -194,19 +172,7 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     dependencies: (options) => get(options, { path: '/v1/dependencies' }),
     overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
 
-    async *watch(query, options = {}) {
-      for (let sent = query; ; ) {
-        try {
-          return yield* events(sent, options);
-        } catch (error) {
-          const field = (['cluster_events', 'grouped'] as const).find((each) => isRejected(each, error));
-          const older =
-            field && sent[field] !== undefined ? { ...sent, [field]: undefined } : withoutAllEnvironments(sent, error);
-          if (!older) throw error;
-          sent = older;
-        }
-      }
-    },
+    watch,
 
     locks: {
       async claim(request, options) {

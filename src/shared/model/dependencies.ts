@@ -5,7 +5,7 @@ import type { Verdict } from './verdict.ts';
 
 /** A service in the dependency graph, with the verdict that a member adds. */
 export interface ServiceNode extends CatalogNode {
-  /** Whether the service is up. Members of earlier releases omit it. */
+  /** Whether the service is up. */
   readonly verdict?: Verdict | undefined;
 }
 
@@ -51,7 +51,7 @@ export interface DependencyGraph {
    * cycle are in the same list.
    */
   readonly startup_order: readonly (readonly string[])[];
-  /** The field is absent without previews, and members of earlier releases omit it. */
+  /** The field is absent without previews. */
   readonly previews?: readonly Preview[] | undefined;
   /** The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews. */
   readonly outside_previews?: readonly ServiceNode[] | undefined;

@@ -7,7 +7,6 @@ export type MemberRole = (typeof memberRoles)[number];
 
 /**
  * Tells whether the member has no vote by design, so that the cluster tolerates the same number of failures without it.
- * Older releases report no role, which gives false.
  */
 export function isStandbyOrReplica({ member_role: role }: Pick<MemberStatus, 'member_role'>): boolean {
   return role === 'standby' || role === 'replica';

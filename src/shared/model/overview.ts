@@ -52,9 +52,9 @@ export interface EnvironmentCounts extends Pick<Problem, 'instances' | 'instance
 export interface Problem {
   readonly service: string;
   readonly kind: ProblemKind;
-  /** Whether the service is up. Members of earlier releases omit it. */
+  /** Whether the service is up. */
   readonly verdict?: Verdict | undefined;
-  /** The current facts about the service. Only the 100 worst problems have them, and members of earlier releases omit them. */
+  /** The current facts about the service. Only the 100 worst problems have them. */
   readonly facts?: readonly ServiceFact[] | undefined;
   readonly instances: number;
   readonly instances_up: number;
@@ -155,7 +155,7 @@ export interface Overview {
   readonly instances_up: number;
   readonly instances_unhealthy: number;
   readonly instances_unknown: number;
-  /** The number of instances that are up or presumed up, and do not drain. Members of earlier releases omit it. */
+  /** The number of instances that are up or presumed up, and do not drain. */
   readonly instances_serving?: number | undefined;
   /** The list has at most 10 drained instances, without those that only drain with their node. This field and the total are absent without any. */
   readonly drained_instances?: readonly DrainedInstance[] | undefined;

@@ -57,8 +57,6 @@ export interface LongPoll {
 export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency | undefined;
   readonly longPoll?: LongPoll | undefined;
-  /** An older name of `longPoll`. Only the client reads it, and only if `longPoll` is absent. */
-  readonly hold?: LongPoll | undefined;
 }
 
 /** Where a request came from. */
@@ -138,7 +136,7 @@ export interface ListQuery extends InstanceFilter {
 
 /** The catalog's summary of a service, with the verdict that a member adds. */
 export interface ServiceSummary extends CatalogSummary {
-  /** Whether the service is up. It is absent for the copies of another region, and from members of earlier releases. */
+  /** Whether the service is up. It is absent for the copies of another region. */
   readonly verdict?: Verdict | undefined;
 }
 
@@ -335,11 +333,11 @@ export interface ClusterStatus {
   readonly cluster_id: string;
   /** A random id that is created when the cluster is founded, and is equal on all members; `null` until then. */
   readonly cluster_identity: string | null;
-  /** The value of the option `datacenter`, which names this cluster among the regions. Earlier releases omit it. */
+  /** The value of the option `datacenter`, which names this cluster among the regions. */
   readonly datacenter?: string | undefined;
   /** What is wrong with the member that responds or with its cluster, and what to do about it; `null` if nothing is. */
   readonly advice: string | null;
-  /** The contents of `advice` in structured form, with the most urgent finding first. Earlier releases omit them. */
+  /** The contents of `advice` in structured form, with the most urgent finding first. */
   readonly findings?: readonly Finding[] | undefined;
   /** Why xDS clients lack the endpoints of services that are up. It is absent if there is no such warning. */
   readonly xds_omissions?: readonly Finding[] | undefined;
@@ -368,7 +366,7 @@ export interface HealthReport {
   readonly status: 'healthy' | 'unhealthy';
   /** Why the member is unhealthy, or what an operator should do although it is healthy. */
   readonly reason?: string | undefined;
-  /** The contents of `reason` in structured form, with the most urgent finding first. Earlier releases omit them. */
+  /** The contents of `reason` in structured form, with the most urgent finding first. */
   readonly findings?: readonly Finding[] | undefined;
   readonly version: string;
   readonly uptime_seconds: number;

@@ -139,7 +139,7 @@ export interface FailingCalls {
   readonly failures: number;
   /** The ids of the serving instances that fail their callers. */
   readonly instances: readonly string[];
-  /** The number of those instances. Members of earlier releases omit it. */
+  /** The number of those instances. */
   readonly instances_total?: number | undefined;
   /** The services to which those callers belong. */
   readonly callers: readonly string[];

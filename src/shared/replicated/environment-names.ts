@@ -1,6 +1,6 @@
 /**
  * The grammar of the names of environments (docs/environments.md). Every entry point reads a name here before it builds a
- * command or a request, so the log, the snapshots and older members see only the long names. `environment_names.py` has the
+ * command or a request, so the log and the snapshots have only the long names. `environment_names.py` has the
  * same grammar for Python.
  *
  * Besides the three standard environments, there are two kinds of further environments: separate ones, such as

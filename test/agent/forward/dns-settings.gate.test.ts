@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import dnsPacket from 'dns-packet';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
 import { call } from '../../harness/rest.ts';
 import { decode, queryOf, startMember } from '../../server/api/dns/dns-member.ts';
@@ -124,18 +124,6 @@ test('with only_passing, a query leaves a region whose instances warn or drain',
   expect(await find('web.service.consul')).toBe('NXDOMAIN');
   expect(await find('web.query.consul')).toBe('0 10.1.0.1');
   expect(await find('web.service.us.dc.consul')).toBe('0 10.1.0.1');
-});
-
-test('the agent warns once of a member that ignores only_passing', async () => {
-  const older = await scriptedMember(async ({ url = '' }, response) => {
-    response.end(Buffer.from(await (await fetch(member.url + url.replace(/&.*/, ''))).arrayBuffer()));
-  });
-  for (const at of [member, older]) {
-    const log = { info() {}, warn: vi.fn(), error() {} };
-    const { find } = await agentWith('dns_config { only_passing = true }', at, { log });
-    for (const zone of ['consul', 'manifest']) expect(await find(`web.service.${zone}`)).toContain('10.0.0.1');
-    expect(log.warn.mock.calls).toEqual(at === older ? [[{}, expect.stringContaining('only_passing')]] : []);
-  }
 });
 
 test('the dry run names each setting of dns_config that has no effect, and succeeds', async () => {

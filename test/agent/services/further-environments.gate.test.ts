@@ -77,20 +77,6 @@ test('a nearly right key of the environment is logged once, and is accepted', as
   expect(warnings).toMatchObject([{ text: expect.stringContaining('in the meta of each service') }]);
 });
 
-test('a service in a preview is not sent to members that would ignore its environment', async () => {
-  const services = [inFile(serviceIn(preview)), inFile({ Name: 'db', Meta: { environment: 'staging' } })];
-  const host = new TestHost(member, { services });
-  host.featureLevel = 13;
-  await host.start();
-  expect(await host.listed()).toEqual(['db']);
-  expect(host.warnings).toContain('the members refuse a service, and the agent keeps trying');
-  const response = await host.send('PUT', 'service/register', { ...serviceIn(preview), ID: 'other' });
-  expect(response.body).toContain('Upgrade all members');
-  host.featureLevel = undefined;
-  await host.pass(5);
-  expect(await host.listed()).toEqual(['db', 'web']);
-});
-
 test.each([
   [{ environment: 'runs-on-metal' }, 500],
   [{ manifest_environment: preview }, 200],

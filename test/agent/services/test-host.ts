@@ -34,8 +34,6 @@ export class TestHost {
   hangs: (request: MemberRequest) => boolean = () => false;
   /** The members respond as those of a release without host agents. */
   isUnsupported = false;
-  /** The feature level that the members report in place of their own. */
-  featureLevel: number | undefined;
   isRebooted = false;
   /** The address of the machine, if it is not that of the configuration. `null` stands for none. */
   address: string | null | undefined;
@@ -98,8 +96,6 @@ export class TestHost {
       if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
       if (!(this.member || this.relay) || signal?.aborted) throw new NoMemberError('The members are down.');
       if (this.isUnsupported) return { status: 501, headers: {}, body: 'Manifest does not support this endpoint.' };
-      if (this.featureLevel && path === '/v1/cluster')
-        return { status: 200, headers: {}, body: JSON.stringify({ feature_level: this.featureLevel }) };
       const asking = this.relay?.(request) ?? ask(this.member?.url + path, token || null, method, body, {}, this.#pool);
       this.#pending.add(asking);
       const response = await asking.finally(() => this.#pending.delete(asking));

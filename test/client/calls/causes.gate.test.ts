@@ -1,7 +1,4 @@
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest';
-import { ManifestClient as RestClient } from '../../../src/client/index.ts';
 import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import type { AnyWatchEvent, WatchEvent } from '../../../src/shared/model/results.ts';
 import type { ClusterEvent } from '../../../src/shared/replicated/causes/cluster-events.ts';
@@ -11,7 +8,7 @@ import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { errorOf, send } from '../../server/api/http.ts';
 import { startInFront, startInside } from '../../server/api/servers.ts';
 import { clientOf, member, speak } from '../members.ts';
-import { progress, ScriptedWatch } from '../scripted-watch.ts';
+import { ScriptedWatch } from '../scripted-watch.ts';
 
 const target = { name: 'billing', id: 'one' };
 const body = { ...target, version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
@@ -169,31 +166,4 @@ test.each([true, false])('a member validates the reason in the URL (fast path: %
   }
   expect((await remove('reason=exit%20code%201')).status).toBe(204);
   expect(deregister.mock.lastCall?.[0]).toEqual({ ...target, reason: 'exit code 1' });
-});
-
-test('a member of an older release gets each REST request again without the field that it rejects', async () => {
-  const accepted: string[] = [];
-  const older = createServer(async (request, response) => {
-    const text = `${request.method} ${request.url} ${Buffer.concat(await request.toArray())}`.trim();
-    const field = /reason|cluster_events/.exec(text)?.[0];
-    const error = request.method === 'PATCH' ? 'validation_error' : 'invalid_parameter';
-    if (field) return void response.writeHead(400).end(JSON.stringify({ error, field, message: 'Unknown.' }));
-    accepted.push(text);
-    if (text.includes('watch')) {
-      response.writeHead(200, { 'content-type': 'text/event-stream' }).end('event: progress\ndata: {"revision":7}\n\n');
-    } else response.writeHead(200, { 'x-manifest-index': 7 }).end('{"deregistered_at":"","draining":true,"weight":1}');
-  });
-  await new Promise<void>((resolve) => older.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => void older.close());
-  using client = new RestClient(`http://127.0.0.1:${(older.address() as AddressInfo).port}`, { discover: false });
-  await client.setMaintenance({ ...target, draining: true, reason: 'kernel update' });
-  await client.deregister({ ...target, lease_id: 3, reason: 'exit code 1' });
-  await client.history({ cluster_events: true });
-  expect((await client.watch({ cluster_events: true }).next()).value).toEqual(progress(7));
-  expect(accepted).toEqual([
-    'PATCH /v1/services/billing/one/maintenance {"draining":true}',
-    'DELETE /v1/services/billing/one?lease_id=3',
-    'GET /v1/history',
-    'GET /v1/watch',
-  ]);
 });

@@ -62,7 +62,7 @@ class Verdict(EnvironmentVerdict, total=False):
 
 
 class Judged(TypedDict, total=False):
-    """Members of earlier releases and the registry for tests give no verdict."""
+    """Copies from other regions and the registry for tests have no verdict."""
 
     verdict: Verdict
 
@@ -262,5 +262,5 @@ class Explanation(_ExplanationBase, total=False):
     changes: List[RecordedChange]
     #: If ``changes`` may lack some changes, the history has all of them from this time on.
     more_changes_since: str
-    #: The parts of the summary in their order. Members of earlier releases omit the key.
+    #: The parts of the summary in their order.
     statements: List[Statement]

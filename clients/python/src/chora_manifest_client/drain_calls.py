@@ -7,19 +7,9 @@ from typing import Any, Dict, Optional, cast
 from . import arguments
 from .causes import Expectation
 from .drain_records import NodeMaintenance, RestartRun
-from .errors import ManifestError, ValidationError
 from .member import Request
 from .records import Maintenance
 from .registry_calls import RegistryCalls
-
-_CANNOT_GUARD = (
-    "The registry runs an older release, which cannot keep a minimum of instances up, so nothing was drained. "
-    "Upgrade the members and gateways, or force the drain."
-)
-_CANNOT_DRAIN_NODES = (
-    "The registry runs an older release, which cannot drain a node. Upgrade the members and gateways, or drain each instance."
-)
-_CANNOT_EXPECT = "The registry runs an older release, which cannot store an expected number. Upgrade the members and gateways."
 
 
 class DrainCalls:
@@ -58,21 +48,13 @@ class DrainCalls:
 
         Raises:
             TooFewInstancesError: the drain would leave too few instances, so nothing has changed.
-            ValidationError: ``field`` names what is wrong. It is ``min_up`` also if the registry is too old for a minimum.
+            ValidationError: ``field`` names what is wrong.
             ServiceNotFoundError: the instance is not registered.
             UnavailableError: no member could be reached.
         """
         path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/maintenance"
         body = _body({"draining": draining, "weight": weight}, reason, min_up, force)
-        # An older member never refuses a drain, so only a forced drain can do without its guard.
-        dispensable = ("reason", "force", "min_up") if force else ("reason",)
-        request = Request("PATCH", path, body=body, returns=("draining", "weight"), dispensable=dispensable)
-        try:
-            return cast(Maintenance, self._calls.call(request).content)
-        except ValidationError as error:
-            if error.field != "min_up" or "is not a known field" not in error.message:
-                raise
-            raise _reworded(error, _CANNOT_GUARD) from None
+        return cast(Maintenance, self._calls.call(Request("PATCH", path, body=body, returns=("draining", "weight"))).content)
 
     def set_node_maintenance(
         self,
@@ -106,12 +88,7 @@ class DrainCalls:
         path = f"/v1/nodes/{arguments.node_name(node)}/maintenance"
         fields = {"draining": draining, "restart": arguments.flag(restart, "restart") or None, "run": run}
         body = _body(fields, reason, min_up, force)
-        try:
-            return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)
-        except ManifestError as error:
-            if error.error_code != "not_found" or "url" in error.details:
-                raise
-            raise _reworded(error, _CANNOT_DRAIN_NODES) from None
+        return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)
 
     def expect(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
         """States how many instances of a service should serve, which ends the alarm for the others.
@@ -129,16 +106,10 @@ class DrainCalls:
         path = f"/v1/expectations/{arguments.service_name(name)}"
         place = (self._environment or "production") if environment is None else environment
         body = arguments.json_body({"count": arguments.whole_number(count, "count", 0), "environment": place})
-        try:
-            return cast(Expectation, self._calls.call(Request("PUT", path, body=body, returns=("count", "serving"))).content)
-        except ManifestError as error:
-            if error.error_code != "not_found" or "url" in error.details:
-                raise
-            raise _reworded(error, _CANNOT_EXPECT) from None
+        return cast(Expectation, self._calls.call(Request("PUT", path, body=body, returns=("count", "serving"))).content)
 
 
 def _body(fields: Dict[str, Any], reason: Optional[str], min_up: Optional[int], force: bool) -> bytes:
-    """The client validates the guard, because it repeats a forced drain without the fields that a member rejects."""
     given = {
         **fields,
         "reason": arguments.reason(reason),
@@ -146,7 +117,3 @@ def _body(fields: Dict[str, Any], reason: Optional[str], min_up: Optional[int], 
         "force": arguments.flag(force, "force") or None,
     }
     return arguments.json_body({field: value for field, value in given.items() if value is not None})
-
-
-def _reworded(error: ManifestError, message: str) -> ManifestError:
-    return type(error)(error.error_code, message, field=error.field, request_id=error.request_id, http_status=error.http_status)

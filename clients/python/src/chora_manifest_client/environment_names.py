@@ -1,6 +1,6 @@
 """The grammar of the names of environments. ``environment-names.ts`` has the same grammar for the registry and TypeScript.
 
-The client sends only the long names, because members of older releases know no others.
+The client sends only the long names, which are the names in the records that it gets back.
 """
 
 from __future__ import annotations

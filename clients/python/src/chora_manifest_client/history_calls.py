@@ -46,8 +46,7 @@ class HistoryCalls:
             before: only changes before this revision. For the next page, use ``next`` of the previous one.
             grouped: combine equal changes of one service that are at most 60 seconds apart.
             limit: at most this many, up to 1000.
-            cluster_events: also return the events of the registry itself, such as a change of the leader. A member of an
-                earlier release returns the page without them.
+            cluster_events: also return the events of the registry itself, such as a change of the leader.
             filters: see ``Filters``. They apply to the instance before or after the change.
 
         Raises:
@@ -77,7 +76,7 @@ class HistoryCalls:
             consistency=consistency,
         )
         returns = ("changes", "intervals")
-        request = Request("GET", "/v1/history", query + types + page, returns=returns, dispensable=("cluster_events",))
+        request = Request("GET", "/v1/history", query + types + page, returns=returns)
         return cast(HistoryPage, self._calls.call(request).content)
 
     def why(

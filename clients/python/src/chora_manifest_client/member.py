@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Callable, Dict, Mapping, Optional, Tuple, cast
 from urllib.parse import urlencode
 
 from ._version import __version__
 from .address import Address
-from .arguments import json_body, plain
+from .arguments import plain
 from .ca_file import Trust
 from .connections import Connections, HttpResponse, NoResponseError, NotHttpError, NotSentError, StaleConnectionError
-from .errors import ManifestError, UnauthorizedError, ValidationError, error_in, error_of
+from .errors import ManifestError, UnauthorizedError, error_in, error_of
 from .event_stream import EventStream
 
 #: Names and values of a query string.
@@ -35,30 +35,19 @@ class Request:
     returns: Tuple[str, ...] = ()
     #: The registry carries out requests with the same key and body once.
     idempotency_key: Optional[str] = None
-    #: Query parameters and fields of the body that members of earlier releases reject, and that the call can do without.
-    dispensable: Tuple[str, ...] = ()
     #: The registry responds with ``not_found`` if the subject of the request does not exist.
     may_miss: bool = False
     #: A long poll gets this much more time for each attempt.
     wait_seconds: float = 0.0
-    #: The response has no body, and an older member that does not know the path does not count as failed.
+    #: The response has no body, and a member that does not take the notice does not count as failed.
     is_notice: bool = False
 
     def is_missed(self, error: ManifestError) -> bool:
-        """Whether a member says that the subject does not exist. A proxy or an old member does not know the path instead."""
+        """Whether a member says that the subject does not exist. A proxy does not know the path instead."""
         if self.is_notice:
             return error.http_status == 404
         is_members = error.http_status == 404 and "url" not in error.details and error.field != "path"
         return self.may_miss and error.error_code == "not_found" and is_members
-
-    def for_earlier_release(self, error: ManifestError) -> Optional[Request]:
-        """The request without the dispensable part that the member has rejected, or ``None`` for any other error."""
-        name = error.field
-        if not isinstance(error, ValidationError) or name not in self.dispensable:
-            return None
-        body = self.body and json_body({field: value for field, value in json.loads(self.body).items() if field != name})
-        others = tuple(each for each in self.dispensable if each != name)
-        return replace(self, query=tuple(each for each in self.query if each[0] != name), body=body, dispensable=others)
 
     @property
     def target(self) -> str:

@@ -34,7 +34,7 @@ def check_keywords(method: str, fields: Mapping[str, Any]) -> None:
 
 
 def fields_to_send(fields: Mapping[str, Any]) -> Dict[str, Any]:
-    """Omits the fields that are empty or false, because older registries reject fields that they do not know."""
+    """Omits the fields that are empty or false, which are their defaults."""
     values: Dict[str, Any] = {**fields, "checks": arguments.checks(fields.get("checks"))}
     sent = {name: values[name] for name in _TYPES if values.get(name)}
     # ``lead`` accepts a candidate that has declined the safe handover, but not one that has forgotten it.

@@ -59,7 +59,7 @@ _forking = threading.local()
 def _block_signals() -> None:
     own = {number for number in SIGNALS if isinstance(signal.getsignal(number), OwnHandler)}
     # The set is stored first, because the call that blocks the signals can run a handler that raises an exception.
-    _forking.blocked = own - signal.pthread_sigmask(signal.SIG_BLOCK, ())
+    _forking.blocked = own.difference(signal.pthread_sigmask(signal.SIG_BLOCK, ()))
     signal.pthread_sigmask(signal.SIG_BLOCK, _forking.blocked)
 
 

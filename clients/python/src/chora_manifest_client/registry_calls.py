@@ -173,9 +173,6 @@ class RegistryCalls:
             _logger.debug("%s %s at %s: %s", request.method, request.path, known.address, last)
             if may_have_happened and request.method == "DELETE" and isinstance(last, ServiceNotFoundError):
                 return Response({}, None)
-            if simpler := request.for_earlier_release(last):
-                request, last = simpler, None
-                continue
             if isinstance(last, UnauthorizedError) and isinstance(self._auth_token, TokenFile) and now() < deadline:
                 # The token may have been rotated since the call began.
                 latest = self._headers(request.method, deadline - now()).get("Authorization")
@@ -267,11 +264,6 @@ class RegistryCalls:
             known.member.watch(request, headers, limit_seconds, on_open)
         except UnauthorizedError as error:
             raise self._explained(error, headers)
-        except ManifestError as error:
-            simpler = request.for_earlier_release(error)
-            if simpler is None:
-                raise
-            self.watch(known, simpler, on_open, max_seconds)
 
     def _explained(self, error: ManifestError, headers: Mapping[str, str]) -> ManifestError:
         """The error of a read. If its token was missing because ``auth_token`` failed, the next one may succeed."""

@@ -403,7 +403,6 @@ class ServiceView:
             self._version += 1
             self._watched = names
             self._event_at = self._monotonic()
-            # Members of release 0.2.0 and earlier send no ages in a watch. The latest response then gives the age.
             self._copied_at.update((region, self._event_at - age) for region, age in event.copy_ages)
         self._on_change()
 

@@ -199,15 +199,12 @@ class Watch:
             return
         self._sent_at = self._monotonic()
         self._visibility.is_unchecked = True
-        request = Request("GET", "/v1/watch", self._query + self._position(), dispensable=("cluster_events", "grouped"))
+        request = Request("GET", "/v1/watch", self._query + self._position())
         self._calls.watch(known, request, self._opened, self._max_seconds)
         self._has_begun = True
 
     def _opened(self, stream: EventStream) -> None:
-        # A member of an earlier release can have rejected a first request.
-        rejected, self._stream = self._stream, stream
-        if rejected is not None:
-            rejected.close()
+        self._stream = stream
         if self._is_closed:
             stream.abort()
 

@@ -6,7 +6,7 @@ export function lastingRefusalOfNode(error: unknown): RefusalError | null {
   if (!(error instanceof RefusalError)) return null;
   const { status, message } = error;
   if (status === 501) {
-    const fix = 'Upgrade all members, and check that MANIFEST_URL names members and no gateway.';
+    const fix = 'Check that MANIFEST_URL names members and no gateway.';
     return new RefusalError(status, `The members do not serve host agents. ${fix} The response was: ${message}`);
   }
   if (!error.isOfToken) return error.isLasting ? error : null;

@@ -16,7 +16,7 @@ export interface TextPart {
 
 export interface Phrase {
   readonly text: string;
-  /** The same text in typed parts. The field is absent if the text has only words, and members before 0.8.0 omit it. */
+  /** The same text in typed parts. The field is absent if the text has only words. */
   readonly parts?: readonly TextPart[] | undefined;
 }
 

@@ -13,7 +13,7 @@ export const maxReportedInstances = 50;
 
 /**
  * `connection` means that no connection to the service was made, and `certificate` that the TLS handshake has failed.
- * `reset` and `timeout` happen on an open connection. A caller of 0.5.0 reports the first three kinds as `connection`.
+ * `reset` and `timeout` happen on an open connection.
  */
 export const callFailures = ['connection', 'certificate', 'reset', 'timeout', '500', '502', '503', '504'] as const;
 
@@ -46,7 +46,7 @@ export interface InstanceCalls {
   readonly failures: number;
   /**
    * The attempts that were the first of their call, and how many of them have failed. In a sum over instances, each call
-   * therefore counts once. Callers of 0.7.0 and earlier omit both numbers.
+   * therefore counts once. A caller can omit both numbers.
    */
   readonly first_attempts?: number | undefined;
   readonly first_failures?: number | undefined;

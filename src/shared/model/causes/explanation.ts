@@ -135,7 +135,7 @@ export interface Explanation {
   readonly service: string;
   /** The answer in a few sentences. It also says so if there was no outage, or if the history has no cause. */
   readonly summary: string;
-  /** The parts of the summary in their order. Members of earlier releases omit the field. */
+  /** The parts of the summary in their order. */
   readonly statements?: readonly Statement[] | undefined;
   /** The present verdict on the service. It is absent if the query asks about an earlier time. */
   readonly verdict?: Verdict | undefined;
@@ -165,7 +165,7 @@ export interface Explanation {
 
 export type ShownRow = Pick<RecordedChange, 'at' | 'until' | 'subject' | 'actors' | 'text'> & Pick<Fact, 'actor'>;
 
-/** Returns the rows of the table. Without changes, as from a member of an earlier release, the table shows the facts. */
+/** Returns the rows of the table. Without changes, the table shows the facts. */
 export function listRows({ changes, facts }: Explanation): readonly ShownRow[] {
   return changes ?? facts.map((fact) => ({ ...fact, subject: fact.service ?? 'registry' }));
 }

@@ -8,8 +8,7 @@ export type MetadataValue = string | number | boolean | null;
 /** An instance matches if it meets all of these conditions. `parseListQuery` validates them. */
 export interface InstanceFilter {
   /**
-   * `serving` selects the instances to call: those that are `up` or presumed up, and do not drain. It is a value and not
-   * a separate filter, because older members refuse an unknown value, but would ignore an unknown field of gRPC.
+   * `serving` selects the instances to call: those that are `up` or presumed up, and do not drain.
    */
   readonly status?: QueryableStatus | 'serving' | undefined;
   readonly tags?: readonly string[] | undefined;

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from .report_sender import Fields
+from typing import Any, Dict
+
+#: The counts of one instance, as a report has them.
+Fields = Dict[str, Any]
 
 
 class FirstAttempts:

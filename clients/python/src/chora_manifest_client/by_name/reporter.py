@@ -12,9 +12,8 @@ from typing import TYPE_CHECKING, Callable, Dict, List, Optional, Tuple
 
 from ..errors import ManifestError
 from .circuit_breaker import CircuitBreaker
-from .first_attempts import FirstAttempts
+from .first_attempts import Fields, FirstAttempts
 from .outcomes import SHORTAGES
-from .report_sender import CompatibleSender, Fields
 from .target import Target
 
 if TYPE_CHECKING:
@@ -28,7 +27,7 @@ _MAX_INSTANCES = 50
 #: An alarm needs this many failures in one report.
 _MIN_FAILURES = 5
 
-#: An older member, or a token without the right, would refuse the next report too.
+#: A token without the right would be refused at the next report too.
 _QUIET_AFTER_REFUSAL_SECONDS = 300.0
 
 #: An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time.
@@ -117,7 +116,7 @@ class Reporter:
     ) -> None:
         """Nothing is counted or sent while ``caller`` returns ``None``. ``after`` may raise ``RuntimeError``."""
         self._monotonic, self._after, self._caller = monotonic, after, caller
-        self._sender = CompatibleSender(send, _QUIET_AFTER_REFUSAL_SECONDS)
+        self._send = send
         self._quiet_until = float("-inf")
         self.forget_after_fork()
 
@@ -166,7 +165,7 @@ class Reporter:
         if not caller or not counts or now < self._quiet_until:
             return
         try:
-            self._sender.send(caller, _worst_of(counts), now)
+            self._send({"caller": caller, "instances": _worst_of(counts)})
         except Exception as error:
             _logger.debug("The report of failed calls was not accepted: %s", error)
             if isinstance(error, ManifestError) and not error.retryable:

@@ -10,7 +10,7 @@ from typing import Callable, Dict, Literal, Optional, Union
 from .. import arguments, fork_safety
 from ..client import ManifestClient
 from ..member import Request
-from .report_sender import Fields
+from .first_attempts import Fields
 from .reporter import Reporter
 
 ReportAs = Union[str, Literal[False], None]

@@ -8,7 +8,7 @@ import queue
 import signal
 import threading
 import time
-from typing import Callable, Optional, Tuple
+from typing import Any, Callable, Dict, Optional, Tuple
 
 from .. import fork_safety
 from ..end_reasons import reason_of_exception, reason_of_signal
@@ -44,7 +44,7 @@ class ServerRun:
 
     def run(self) -> None:
         """Returns when the instance is deregistered and the server has stopped."""
-        earlier = {number: each for number in SIGNALS if (each := signal.getsignal(number)) is not None}
+        earlier: Dict[int, Any] = {number: each for number in SIGNALS if (each := signal.getsignal(number)) is not None}
         handler = OwnHandler(lambda number, _: self._end(reason_of_signal(number)), earlier)
         is_main = threading.current_thread() is threading.main_thread()
         handled = [number for number, each in earlier.items() if is_main and each is not signal.SIG_IGN]
