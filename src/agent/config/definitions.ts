@@ -1,3 +1,4 @@
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { parseCheckDefinition, parseService } from '../../shared/consul/definitions.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
 import {
@@ -245,7 +246,7 @@ function validCheckBody(given: Written): Written {
     fields.text('CheckID'),
     fields.text('Name'),
   ).check;
-  if (type === 'http' && !(/^https?:\/\//i.test(target) && URL.parse(target))) {
+  if (type === 'http' && !(/^https?:\/\//i.test(target) && parseUrl(target))) {
     throw invalid('The field http must be a URL such as "http://localhost:8080/health".');
   }
   if ((type === 'tcp' || type === 'grpc') && !/^[^/]+:\d+(\/|$)/.test(target)) {

@@ -1,5 +1,5 @@
 import { isForeign, isUntrusted } from '../../client/calls/call-errors.ts';
-import { isLoopback } from '../../shared/base/loopback.ts';
+import { isLoopbackUrl } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
@@ -168,6 +168,5 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
  * Returns the suggestion to start a local registry, to append to a hint. It is empty unless all addresses are local.
  */
 export function orStart(url: string): string {
-  const isHere = (address: string) => URL.canParse(address) && isLoopback(new URL(address).hostname);
-  return url.split(',').every(isHere) ? ', or run "chora-manifest dev" to start a registry on this machine' : '';
+  return url.split(',').every(isLoopbackUrl) ? ', or run "chora-manifest dev" to start a registry on this machine' : '';
 }

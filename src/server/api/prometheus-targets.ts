@@ -1,3 +1,4 @@
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { choiceOf, never } from '../../shared/model/traffic.ts';
 import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
 import { isForeignTag } from '../../shared/replicated/queries/tags.ts';
@@ -46,7 +47,7 @@ export function targetOf(record: InstanceRecord): TargetGroup | null {
 
 function httpAddress({ interfaces }: InstanceRecord): URL | null {
   const address = Object.hasOwn(interfaces, 'REST') ? interfaces.REST : undefined;
-  return address !== undefined && URL.canParse(address) ? new URL(address) : null;
+  return address === undefined ? null : parseUrl(address);
 }
 
 function scrapeLabels({ metadata }: InstanceRecord, url: URL): Record<string, string> {

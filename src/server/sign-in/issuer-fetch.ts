@@ -3,6 +3,7 @@
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { inNetworks, isNetwork } from '../../shared/base/networks.ts';
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { trusting } from '../../shared/base/trust.ts';
 
@@ -55,7 +56,7 @@ async function fetchThrough(
   ca: string | undefined,
 ): Promise<Response> {
   // The error does not quote the value, which can contain a password.
-  if (!/^https?:/i.test(proxy) || !URL.canParse(proxy)) {
+  if (!/^https?:/i.test(proxy) || !parseUrl(proxy)) {
     throw new Error('HTTPS_PROXY is not a URL such as http://proxy.example.com:3128');
   }
   const undici = await import('undici');

@@ -5,6 +5,7 @@ import { basename, dirname, resolve } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { decodeSavedText, placeIn } from '../../shared/base/text/saved-text.ts';
@@ -215,7 +216,8 @@ function chooseContext(
 
 function parseServer(given: string, description: string): URL {
   const server = /^\w+:\/\//.test(given) ? given : `https://${given}`;
-  if (server.startsWith('https://') && URL.canParse(server)) return new URL(server);
+  const url = parseUrl(server);
+  if (url && server.startsWith('https://')) return url;
   throw invalid(
     `${description} has no https URL as its server`,
     'set server to a URL such as https://10.0.0.1:6443, or to http://127.0.0.1:8001 for kubectl proxy',
@@ -236,7 +238,7 @@ function baseOf({ origin, pathname }: URL): string {
 
 /** Returns the URL of a server on this machine that has no TLS, or `null` for any other server. */
 function localProxyOf(server: string): URL | null {
-  const url = URL.canParse(server) ? new URL(server) : null;
+  const url = parseUrl(server);
   return url?.protocol === 'http:' && isLoopback(url.hostname) ? url : null;
 }
 

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { isLoopback } from '../../../shared/base/loopback.ts';
+import { parseUrl } from '../../../shared/base/parse-url.ts';
 
 /**
  * `Content-Type` is omitted on purpose. Browsers cache the result of a preflight, which must not allow a write to the
@@ -74,9 +75,9 @@ function isServedByMember(
   memberAddresses: readonly string[],
   allowedHosts: readonly string[],
 ): boolean {
-  const [page, own, ...others] = [origin, ...memberAddresses].map(urlIn);
+  const [page, own, ...others] = [origin, ...memberAddresses].map((address) => parseUrl(address));
   if (!page || !own) return false;
-  const isHere = isSameHost(page.hostname, urlIn(target)?.hostname ?? '');
+  const isHere = isSameHost(page.hostname, parseUrl(target)?.hostname ?? '');
   const isNamed = ({ hostname }: URL) => hostname === page.hostname || allowedHosts.includes(page.hostname);
   return [own, ...others].some(
     (member) =>
@@ -85,10 +86,6 @@ function isServedByMember(
       // A loopback address means the machine of the browser, where any program can use the port.
       ((isHere && isSameHost(member.hostname, own.hostname)) || (!isLoopback(page.hostname) && isNamed(member))),
   );
-}
-
-function urlIn(address: string): URL | null {
-  return URL.canParse(address) ? new URL(address) : null;
 }
 
 function isSameHost(a: string, b: string): boolean {

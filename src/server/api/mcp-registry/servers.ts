@@ -1,4 +1,5 @@
 import semver from 'semver';
+import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { cursorAfter } from '../../../shared/model/queries/cursor.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
@@ -66,7 +67,7 @@ function serverOf(record: InstanceRecord, updatedAt: string): Server | [] {
   const address = interfaces.MCP ?? '';
   if (rank === never || version.length > maxVersionCharacters || address.length > maxUrlCharacters) return [];
   // Editors replace variables in braces, which could send a user's secrets to the server.
-  if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !URL.canParse(address)) return [];
+  if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !parseUrl(address)) return [];
   const url = address.replace(/^https?/i, (scheme) => scheme.toLowerCase());
   const description = descriptionIn(metadata) ?? '';
   const usesSse = metadata.mcp_transport === 'sse' || /^[^?#]*[^/]\/sse\/?([?#]|$)/.test(url);

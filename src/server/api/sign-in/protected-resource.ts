@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
+import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import type { ServedRoute } from '../http/route.ts';
@@ -21,7 +22,7 @@ export class ProtectedResource {
     this.#hasTls = hasTls;
     this.#configured = providers
       .flatMap(({ audiences }) => audiences)
-      .filter((audience) => /^https?:\/\/[\w.:[\]-]+(\/[\w.~%-]+)*\/mcp$/.test(audience) && URL.canParse(audience))
+      .filter((audience) => /^https?:\/\/[\w.:[\]-]+(\/[\w.~%-]+)*\/mcp$/.test(audience) && parseUrl(audience) !== null)
       .map((audience) => audience.slice(0, -mcpPath.length));
   }
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isLoopback } from '../../../shared/base/loopback.ts';
+import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { environmentProblem, isEnvironmentPattern, longName } from '../../../shared/replicated/environment-names.ts';
 import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
 import {
@@ -21,9 +22,8 @@ import { describeMistake } from './jwt-rule-messages.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
-  if (!URL.canParse(text)) return false;
-  const { protocol, hostname } = new URL(text);
-  return protocol === 'https:' || (protocol === 'http:' && isLoopback(hostname));
+  const url = parseUrl(text);
+  return url?.protocol === 'https:' || (url?.protocol === 'http:' && isLoopback(url.hostname));
 }
 
 export const isUrl = (text: string): boolean => /^https?:\/\//i.test(text);

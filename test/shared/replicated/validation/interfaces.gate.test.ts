@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { parseUrl } from '../../../../src/shared/base/parse-url.ts';
 import { checkInterface } from '../../../../src/shared/replicated/validation/interfaces.ts';
 
 test('accepts the same REST addresses as the URL parser', () => {
@@ -18,6 +19,6 @@ test('accepts the same REST addresses as the URL parser', () => {
     ['', ':0', ':59999', ':65535', ':65536'].map((port) => `http://${host}${port}/v1`),
   );
   expect(addresses.filter((each) => checkInterface('REST', each) === null)).toEqual(
-    addresses.filter((each) => URL.canParse(each)),
+    addresses.filter((each) => parseUrl(each)),
   );
 });
