@@ -2,7 +2,7 @@
 version: v2
 modules:
   - path: proto
-    # Not proto/internal, which has its own rules for changes, and not the copies in proto/ itself.
+    # Not proto/internal, which has its own rules for changes.
     includes: [proto/manifest]
 lint:
   use: [STANDARD, COMMENTS]

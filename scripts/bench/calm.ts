@@ -7,7 +7,7 @@ import type { System } from './systems/system.ts';
 /** A member waits up to this long between the last change and its snapshot. */
 const quietMs = 6_000;
 
-/** Release 0.6.0 postpones a snapshot for up to this long after a start. */
+/** A member that has only just started can be quiet because its postponed work has not begun yet. */
 const minMs = 15_000;
 
 export const calmMethod = `A cluster of Manifest is calm when no member has written its history or a snapshot for ${quietMs / 1_000} s, and at least ${minMs / 1_000} s have passed since all members responded.`;

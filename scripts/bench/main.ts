@@ -2,6 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, CommanderError, InvalidArgumentError } from 'commander';
+import { latestRelease, latestReleasedVersion } from '../../test/harness/released-programs.ts';
 import { isInstalled } from './load/run-program.ts';
 import { etcdAt, nodeAt } from './machine.ts';
 import { type CpuProfile, sharesOf } from './report/profile.ts';
@@ -49,7 +50,7 @@ function commandLine(): Command {
       '--other-etcd <BINARY>',
       'also measure this etcd in lookups, heartbeats, registrations, ordinary, restart, leader-killed and handover',
     )
-    .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
+    .option('--previous <PROGRAM>', 'bin/chora-manifest.js of the latest release, to measure beside this one')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--main-cases', 'omit the further cases of lookups, heartbeats, registrations and fleet')
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${usualSettings.rounds})`, count)
@@ -83,11 +84,12 @@ more. Compares with etcd when it is on the PATH. The scenario sync needs etcd, a
 (conda-forge: kubernetes-server) in the directory that TEST_TOOLS names. The scenario million runs only if --only names it.
 
 All members run on the Node.js that runs the benchmark. scripts/bench/RESULTS.md says how to get the Node.js of the packages,
-and how to build etcd 3.7.
+and how to build etcd 3.7. For --previous, build the release ${latestReleasedVersion}:
+  $ git worktree add ../previous ${latestRelease.slice(0, 9)} && cd ../previous && npm ci && npm run build
 
 Examples:
   $ npm run bench -- --etcd /tmp/etcd/etcd --json results.json && npm run bench -- --report results.json
-  $ npm run bench -- --only lookups,restart --rounds 7 --previous ../earlier/bin/chora-manifest.js
+  $ npm run bench -- --only lookups,restart --rounds 7 --previous ../previous/bin/chora-manifest.js
   $ npm run bench -- --only registrations --no-etcd --cpu-profile profiles
 
 Exit codes: ${exitCodes.done} done, ${exitCodes.failed} a scenario failed, ${exitCodes.badInput} bad input, ${exitCodes.interrupted} interrupted.`,

@@ -7,7 +7,6 @@ import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'vite';
 import { renderedName } from '../../src/shared/base/text/manual-pages.ts';
-import { formerNames } from './former-names.ts';
 import { layOut, linkBetween } from './layout.ts';
 import { codeBlock, escapeHtml, groupsIn, type Rendered, render } from './markdown.ts';
 
@@ -78,8 +77,7 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
   }));
   const searched: { url: string; page: string; heading: string; text: string }[] = [];
   const sources = new Set([contents]);
-  /** @param movedTo the anchor of the section that was once the page with this name */
-  const writePage = (source: string, name: string, movedTo?: string): Rendered => {
+  const writePage = (source: string, name: string): Rendered => {
     const page = renderSource(source, (link) => {
       const [path = '', anchor] = link.split('#');
       const target = sourceOf(source, path);
@@ -88,11 +86,7 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
       sources.add(target);
       return linkBetween(name, nameInSite(target)) + (anchor ? `#${anchor}` : '');
     });
-    const section = page.sections.find(({ anchor }) => anchor === movedTo);
-    const pointer = section
-      ? `<p>The page at this address is now the section <a href="#${movedTo}">${escapeHtml(section.heading)}</a>.</p>\n`
-      : '';
-    write(name, layOut(name, { ...page, html: pointer + page.html }, groups));
+    write(name, layOut(name, page, groups));
     return page;
   };
   // The loop also visits the sources that its pages link to.
@@ -103,10 +97,6 @@ export async function buildManual(directory: string, plugins: Plugin[] = []): Pr
       continue;
     }
     const page = writePage(source, name);
-    for (const [former, target] of Object.entries(formerNames)) {
-      const [present, movedTo] = target.split('#');
-      if (present === source) writePage(source, former, movedTo);
-    }
     // The search covers the pages of the sidebar and the internals. The changelog would match nearly every word.
     const isInSidebar = groups.some(({ pages }) => pages.some(({ link }) => link === name));
     if (!isInSidebar && !source.startsWith('docs/internals/')) continue;

@@ -3,7 +3,7 @@
 import { writeReason } from '../../src/shared/replicated/causes/recorded-reasons.ts';
 import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { callAsAdmin } from '../../test/harness/released-level-9.ts';
-import { buildRelease, commitOfLevelThirteen, commitOfLevelTwelve } from '../../test/harness/released-programs.ts';
+import { buildRelease, commitOfLevel } from '../../test/harness/released-programs.ts';
 import { registration } from '../../test/harness/rest.ts';
 import { bundle } from '../bundle.ts';
 import { type SingleMember, withSingleMember } from './single-member.ts';
@@ -11,13 +11,13 @@ import { longTtl } from './steps.ts';
 
 export function writeUpgradedMember(target: string): Promise<void> {
   return withSingleMember(target, async (member) => {
-    await member.start(12, {}, await buildRelease(commitOfLevelTwelve, bundle));
+    await member.start(12, {}, await buildRelease(commitOfLevel[12], bundle));
     // Only this release stores `prod` without an environment. Level 14 moves the first two instances to production.
     for (const [ID, environment] of Object.entries({ short: 'prod', capital: 'Prod', other: 'qa' }))
       await callAsAdmin(member.url, 'PUT', 'agent/service/register', { Name: 'ledger', ID, Meta: { environment } });
     await member.stop();
 
-    await member.start(13, {}, await buildRelease(commitOfLevelThirteen, bundle));
+    await member.start(13, {}, await buildRelease(commitOfLevel[13], bundle));
     await writeHiddenLosses(member);
     member.saveBackup('level-13.snapshot');
     await member.stop();

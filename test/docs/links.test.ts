@@ -91,7 +91,7 @@ describe('the manual at a member', () => {
 
   test.each([
     ['a message', files.filter((file) => /^(src|deploy|clients)\//.test(file))],
-    ['an earlier release', ['test/docs/released-references.txt']],
+    ['the latest release', ['test/docs/released-references.txt']],
   ])('has each page and section that %s names, even under the path in the message', async (_, paths) => {
     const named = paths.flatMap((file) => manualReferences(read(file)));
     expect(named.length).toBeGreaterThan(20);
@@ -101,12 +101,6 @@ describe('the manual at a member', () => {
         if (await isBroken(`${url}/${link}`)) broken.push(link);
     }
     expect(broken).toEqual([]);
-  });
-
-  test('shows a merged page under its former address, with its anchors and a link to its section', async () => {
-    expect(await isBroken(`${url}/docs/audit.md#retention`)).toBe(false);
-    const page = await (await fetch(`${url}/manual/audit.html`)).text();
-    expect(page).toMatch(/<main>\s*<p>[^<]+<a href="#audit">Audit<\/a>/);
   });
 
   test('lets the search find the help of a subcommand, and the internals', () => {

@@ -9,9 +9,6 @@ import { currentArchive, releasedData } from './released-data.ts';
 
 const run = promisify(execFile);
 
-/** Members of these releases must work in one cluster with those of this build. */
-export const releasedCommits = { '0.1.0': '501206137b8d16113119beb5628b923f663e6e2c' };
-
 /** The commit of each release, by the greatest feature level that it has. */
 export const commitOfLevel = {
   6: '501206137b8d16113119beb5628b923f663e6e2c',
@@ -25,30 +22,13 @@ export const commitOfLevel = {
   15: '55e6d2f05ecb017fed78065e13aa12d7686779af',
 } as const;
 
-/** This release has checks and Consul's API at feature level 8, without thresholds. */
-export const firstCommitWithChecks = '1be5c1965ec67993680063bb64dad8db892762b1';
+/** This is the release 0.7.0, the last one whose members cannot be in one cluster with those of this build. */
+export const commitOfLevelFourteen = commitOfLevel[14];
 
-/** This is the release 0.2.0, whose feature level is 9. */
-export const commitOfLevelNine = 'd89fd7f691e7b146f1ede8868b467dce2774d773';
-
-/** This is the release 0.3.0, whose feature level is 10. */
-export const commitOfLevelTen = 'c83a7da6d484c72c79139407ea8620a654b591aa';
-
-/** This is the release 0.4.0, whose feature level is 11. */
-export const commitOfLevelEleven = '5fa78befd5fb6e4c980584f42b3120637f412b57';
-
-/** This is the release 0.5.0, whose feature level is 12. */
-export const commitOfLevelTwelve = '774d2de977f55a776e85c1b2115aca6c4907dd59';
-
-/** This is the release 0.6.0, whose feature level is 13. */
-export const commitOfLevelThirteen = '00dac9763577af139f512e751e48d5fb4979272e';
-
-/** This is the release 0.7.0, whose feature level is 14. */
-export const commitOfLevelFourteen = 'e76efc8a948e7273335cb427bb30857860bacaae';
-
-/** The gate's upgrade starts from this release. */
-export const latestReleasedVersion = '0.7.0';
-export const latestReleasedLevel = 14;
+/** The comparisons and the rolling upgrades use only this release. The earlier ones only write data that this build must open. */
+export const latestReleasedVersion = '0.8.0';
+export const latestReleasedLevel = 15;
+export const latestRelease = commitOfLevel[latestReleasedLevel];
 
 /** A feature level can change until its release, so its data is needed only when the project has that release's version. */
 export const newestArchive =
@@ -67,11 +47,8 @@ export async function buildRelease(
 ): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);
   if (!existsSync(cached)) {
-    // Below node_modules, the bundler would take the sources for a package.
-    const directory = mkdtempSync(join(tmpdir(), 'manifest-release-'));
+    const { directory, remove } = await checkOutSources(commit);
     try {
-      await checkOut(commit, directory);
-      symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
       await bundle(directory, 'src/cli/main.ts');
       // An interrupted copy must not pass for a build.
       const partial = `${cached}.${process.pid}`;
@@ -80,10 +57,19 @@ export async function buildRelease(
       }
       renameSync(partial, cached);
     } finally {
-      rmSync(directory, { recursive: true });
+      remove();
     }
   }
   return join(cached, 'dist/bundle/program.cjs');
+}
+
+/** Puts the sources of a commit into a temporary directory, where they can import the packages that are installed now. */
+export async function checkOutSources(commit: string): Promise<{ readonly directory: string; remove(): void }> {
+  // Below node_modules, the bundler would take the sources for a package.
+  const directory = mkdtempSync(join(tmpdir(), 'manifest-release-'));
+  await checkOut(commit, directory);
+  symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
+  return { directory, remove: () => rmSync(directory, { recursive: true }) };
 }
 
 /** @param more paths that are needed besides the sources */

@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,14 +28,3 @@ test('clients that were generated from the released protobuf files still work', 
   // buf.yaml describes how to change the released files on purpose.
   expect(await run('breaking', '--against', 'test/proto/released.binpb')).toBe('');
 });
-
-// After a change of the original, run this test with --update.
-test.each(['registry.proto', 'cluster.proto'])(
-  'proto/%s, the path of the first release, is up to date',
-  async (name) => {
-    const original = readFileSync(join(projectDirectory, 'proto/manifest/v1', name), 'utf8');
-    const definitions = original.replace(/^ *(\/\/.*)?\n/gm, '');
-    const copy = `// Generated from manifest/v1/${name}, which has the comments. Do not edit.\n${definitions}`;
-    await expect(copy).toMatchFileSnapshot(join(projectDirectory, 'proto', name));
-  },
-);

@@ -28,7 +28,6 @@ export type EntranceName = (typeof entrances)[number];
 
 /** A cluster of one member in this process, with a gateway and a host agent. It runs until the test ends. */
 export interface Site extends Readonly<Record<EntranceName, Entrance>> {
-  readonly fronts: Fronts;
   readonly tokens: { readonly admin: string; readonly viewer: string };
   /** Writes as an admin. @throws if the member refuses the write */
   write(request: HttpRequest): Promise<Answer>;
@@ -39,17 +38,11 @@ export interface Site extends Readonly<Record<EntranceName, Entrance>> {
   closeMember(): Promise<void>;
 }
 
-/** The programs in front of the member, which can be those of another release. */
-export const currentFronts = { serveGateway, HostAgent, readConfiguration };
-
-export type Fronts = typeof currentFronts;
-
 export interface SitePlan {
   /** The rights of the viewer's token, or of each rule of its JWT. */
   readonly rights: readonly Viewer['rights'][];
   readonly hasJwt: boolean;
   readonly flags: Record<string, string>;
-  readonly fronts: Fronts;
 }
 
 /** Returns an issuer with one rule for each of the rights, and a JWT that matches all of them. */
@@ -61,12 +54,12 @@ async function issuerOf(rights: SitePlan['rights']) {
   return { issuers: trusting(rules).workloads, jwt };
 }
 
-async function startAgent(fronts: Fronts, member: Entrance, node: string, token: string): Promise<Entrance> {
+async function startAgent(member: Entrance, node: string, token: string): Promise<Entrance> {
   const [http = 0, dns = 0] = await freePorts(2);
   const directory = directoryWith({ 'agent.json': { node_name: node, advertise_addr: host, ports: { http, dns } } });
-  const readConfig = () => fronts.readConfiguration({ directories: [directory] });
+  const readConfig = () => readConfiguration({ directories: [directory] });
   const files = { config: await readConfig(), readConfig, dataDirectory: join(directory, 'data') };
-  const agent = new fronts.HostAgent({ urls: [member.url], token: () => token, log: logger, ...files });
+  const agent = new HostAgent({ urls: [member.url], token: () => token, log: logger, ...files });
   await agent.start();
   onTestFinished(() => agent.stop());
   return { url: `http://${host}:${http}`, dispatcher: member.dispatcher, dnsPort: dns };
@@ -91,7 +84,7 @@ export async function openWriter(entrance: Entrance, token: string): Promise<Sit
     );
 }
 
-export async function startSite({ rights, hasJwt, flags, fronts }: SitePlan): Promise<Site> {
+export async function startSite({ rights, hasJwt, flags }: SitePlan): Promise<Site> {
   const { member, clock, stop } = await startMember(undefined, undefined, flags);
   onTestFinished(stop);
   const [restPort = 0, grpcPort = 0, dnsPort = 0, port = 0, xdsPort = 0] = await freePorts(5);
@@ -116,14 +109,14 @@ export async function startSite({ rights, hasJwt, flags, fronts }: SitePlan): Pr
   const interfaces = { REST: 'http://10.9.0.1:8500' };
   await registry.register({ name: 'manifest', id: 'node-1', version: '1.0.0', interfaces, permanent: true });
 
-  const gateway = await fronts.serveGateway(
+  const gateway = await serveGateway(
     { endpoints: [`${host}:${grpcPort}`], host, port, xdsPort, allowedHosts: [] },
     logger,
   );
   onTestFinished(() => gateway.stop());
 
   // The viewer's token may not register this node, so the agent only forwards.
-  const agent = await startAgent(fronts, direct, 'entrance', viewer);
+  const agent = await startAgent(direct, 'entrance', viewer);
 
   const [toMember, toGateway] = [
     http2.connect(`http://${host}:${grpcPort}`),
@@ -137,11 +130,10 @@ export async function startSite({ rights, hasJwt, flags, fronts }: SitePlan): Pr
     member: { ...direct, grpc: toMember, xds: toMember, dnsPort: hasNoRights ? dnsPort : undefined },
     gateway: { url: `http://${host}:${port}`, dispatcher, xds: toGateway },
     agent,
-    fronts,
     tokens: { admin, viewer },
     write: await openWriter(direct, admin),
     advance: (durationMs) => clock.advance(durationMs),
-    startHost: (node) => startAgent(fronts, direct, node, admin),
+    startHost: (node) => startAgent(direct, node, admin),
     closeMember: () => rest.close(),
   };
 }

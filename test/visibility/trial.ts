@@ -5,7 +5,7 @@ import { changesIn, comparable, differenceOf, unordered } from './comparable.ts'
 import { History, type Step, services, visiblePartOf } from './history.ts';
 import { claimsOn, hostSteps, ownNode, readsOfHost, withoutProcess } from './own-state.ts';
 import { openXds, type Probe, type Route } from './routes.ts';
-import { currentFronts, type EntranceName, entrances, type Site, sendWrite, startSite } from './site.ts';
+import { type EntranceName, entrances, type Site, sendWrite, startSite } from './site.ts';
 import { randomTopic, type Topic } from './topics.ts';
 import { isLimited, lookups, mayName, otherOpenReads, sees, type Viewer } from './viewers.ts';
 import { Watch, type WatchPlan } from './watches.ts';
@@ -43,11 +43,11 @@ export class Trial {
     this.#small = small;
   }
 
-  static async start(viewer: Viewer, seed: number, fronts = currentFronts): Promise<Trial> {
+  static async start(viewer: Viewer, seed: number): Promise<Trial> {
     const random = new SimulatedRandom(`${seed} ${viewer.title}`);
     const flags = random.chance(0.3) ? { 'default-environment': 'production' } : {};
     const rights = (viewer.rules ?? [viewer]).map((rule) => rule.rights);
-    const plan = { rights, hasJwt: viewer.rules !== undefined, flags, fronts };
+    const plan = { rights, hasJwt: viewer.rules !== undefined, flags };
     const unlimited = rights.map(({ read_services: _, ...others }) => others);
     const trial = new Trial(viewer, random, await startSite(plan), await startSite({ ...plan, rights: unlimited }));
     for (const site of [trial.#large, trial.#small]) trial.#beginnings.set(site, await revisionOf(site));
@@ -112,11 +112,6 @@ export class Trial {
     return isLimited(this.#viewer) && (isReport || (service !== undefined && !mayName(this.#viewer, service)));
   }
 
-  /** This is true if requests may name all environments. The released gateway does not know that parameter. */
-  #asksForAll(entrance: EntranceName): boolean {
-    return isLimited(this.#viewer) && (entrance !== 'gateway' || this.#large.fronts === currentFronts);
-  }
-
   /** Both clusters run the same code, so they could agree on a wrong list. This check relies on the rule alone. */
   async checkList(): Promise<void> {
     const { member, tokens } = this.#large;
@@ -136,7 +131,7 @@ export class Trial {
     const queries = [{}, { tag: 'blue' }, { status: 'up' }, { service: 'web' }, { version: '^1' }];
     const endings: Ending[] = [];
     for (const [entrance, protocol] of watchPlaces) {
-      const wide = this.#asksForAll(entrance) && this.#random.chance(0.7) && { include_environment: '*' };
+      const wide = isLimited(this.#viewer) && this.#random.chance(0.7) && { include_environment: '*' };
       const query = { ...this.#random.pick(queries), ...wide, ...(this.#random.chance(0.5) && { datacenter: '*' }) };
       const open = async (site: Site, holder: keyof Site['tokens']) => {
         const from = start === 'with the state' ? undefined : this.#beginnings.get(site);
@@ -173,7 +168,7 @@ export class Trial {
   /** Opens long polls. A hidden change may end them early, so only their marks count. */
   async openLongPolls(): Promise<Ending> {
     const site = this.#large;
-    const wide = this.#asksForAll('gateway') ? '&include_environment=*' : '';
+    const wide = isLimited(this.#viewer) ? '&include_environment=*' : '';
     const paths = [`/v1/services?limit=1000${wide}`, `/v1/services/web/instances?${wide}`, '/v1/health/state/any?'];
     const polls = [];
     for (const path of paths) {

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
 const bothPaths = { test: 'test/state/registry/routine-changes.test.ts' };
-const released = { test: 'test/state/registry/released-results.test.ts', named: 'many restarts of routine instances' };
+const searches = { test: 'test/state/registry/searches-after-restart.test.ts' };
 const ofHistory = (named: string) => ({ test: 'test/projections/history/mass-restarts.gate.test.ts', named });
 
 /** The short cuts for routine instances, and the changes that the history omits after a mass restart. */
@@ -28,7 +28,7 @@ export const massRestartMutations: readonly Mutation[] = [
     file: 'src/state/registry/catalog/catalog.ts',
     search: 'this.#byValue.addAll(profile, up.concat(unknown));',
     replacement: 'this.#byValue.addAll(profile, up);',
-    caughtBy: [released],
+    caughtBy: [searches],
   },
   {
     problem: null,

@@ -1,15 +1,7 @@
 import { projectDirectory } from '../../harness/python.ts';
-import { commitOfLevelFourteen, commitOfLevelThirteen } from '../../harness/released-programs.ts';
+import { latestRelease, latestReleasedVersion } from '../../harness/released-programs.ts';
 import { buildPackage } from '../released-packages/packages.ts';
 import { CallerProcesses } from './callers.ts';
-
-/** The candidate must be as good as the best of these releases. Add a line for each new release. */
-const releases = {
-  '0.6.0': commitOfLevelThirteen,
-  '0.7.0': commitOfLevelFourteen,
-} as const;
-
-export type Release = keyof typeof releases;
 
 export const candidateName = 'candidate';
 
@@ -21,11 +13,11 @@ export interface Contender {
   readonly callers: CallerProcesses;
 }
 
-/** @param candidate a release or a commit that takes the place of this checkout */
+/** @param candidate a commit that takes the place of this checkout */
 export async function buildContenders(candidate: string | undefined): Promise<Contender[]> {
-  const commits: Readonly<Record<string, string>> = releases;
-  const roots = new Map<string, string>();
-  for (const [name, commit] of Object.entries(commits)) roots.set(name, await buildPackage(commit));
-  roots.set(candidateName, candidate ? await buildPackage(commits[candidate] ?? candidate) : projectDirectory);
+  const roots = new Map([
+    [latestReleasedVersion, await buildPackage(latestRelease)],
+    [candidateName, candidate ? await buildPackage(candidate) : projectDirectory],
+  ]);
   return [...roots].map(([name, root]) => ({ name, root, callers: new CallerProcesses(root) }));
 }

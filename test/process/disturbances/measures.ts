@@ -58,13 +58,6 @@ export function findLosses(rows: readonly Row[], name: string, ownNoise: Counts 
   });
 }
 
-export function withoutFigure(rows: readonly Row[], name: string, measure: Measure): Row[] {
-  return rows.map((row) => {
-    const { [name]: _omitted, ...figures } = row.figures;
-    return row.measure === measure ? { ...row, figures } : row;
-  });
-}
-
 export function formatRow({ variant, measure, figures }: Row): string {
   const columns = Object.entries(figures).map(([name, figure]) => `${name}: ${String(figure).padEnd(6)}`);
   return `${measure.padEnd(22)}${variant.padEnd(13)}${columns.join('')}`.trimEnd();

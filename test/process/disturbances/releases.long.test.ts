@@ -1,8 +1,8 @@
 /**
- * The clients of the recent releases and of this checkout meet the same disturbances, and the checkout must be as good as
- * the best release in every figure. The registry is always that of the checkout.
+ * The clients of the latest release and of this checkout meet the same disturbances, and the checkout must be as good as
+ * the release in every figure. The registry is always that of the checkout.
  *
- * `DISTURBANCE_CANDIDATE` names a release or a commit that takes the place of the checkout's clients, and
+ * `DISTURBANCE_CANDIDATE` names a commit that takes the place of the checkout's clients, and
  * `DISTURBANCE_SEED` chooses other calls. Vitest's option `-t` selects cases by their titles.
  */
 
@@ -17,7 +17,7 @@ import { registryCases } from './cases/registry.ts';
 import { routeCases } from './cases/routes.ts';
 import { stopCases } from './cases/stops.ts';
 import { buildContenders, type Contender, candidateName } from './contenders.ts';
-import { findLosses, formatRow, toRows, withoutFigure } from './measures.ts';
+import { findLosses, formatRow, toRows } from './measures.ts';
 import { finishAll } from './trial.ts';
 
 const seed = process.env.DISTURBANCE_SEED ?? '1';
@@ -25,7 +25,7 @@ const seed = process.env.DISTURBANCE_SEED ?? '1';
 // The cases that mostly wait begin first.
 const cases = [...routeCases, ...stopCases, ...drainCases, ...registryCases, ...callCases];
 
-describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, no release does better when`, () => {
+describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, the release does no better when`, () => {
   let cluster: Cluster | undefined;
   let contenders: readonly Contender[] = [];
 
@@ -39,7 +39,7 @@ describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, no
     await cluster?.stop();
   });
 
-  for (const { title, lostBy, conceded, noise, isSkipped, run } of cases) {
+  for (const { title, noise, isSkipped, run } of cases) {
     test.skipIf(isSkipped).concurrent(title, async ({ expect, onTestFinished, onTestFailed }) => {
       const shared = { registry: cluster?.url(0) ?? '', hooks: { onTestFinished, onTestFailed } };
       // The contenders run at the same time, so that the load of the machine is the same for all of them.
@@ -50,9 +50,7 @@ describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, no
       const rows = toRows(new Map(await finishAll(trials)));
       console.log([title, ...rows.map(formatRow).sort()].join('\n  '));
 
-      const limits = conceded ? withoutFigure(rows, conceded.to, conceded.measure) : rows;
-      expect(findLosses(limits, candidateName, noise).map(formatRow)).toEqual([]);
-      if (lostBy) expect(findLosses(rows, lostBy, noise), `the known losses of ${lostBy}`).not.toEqual([]);
+      expect(findLosses(rows, candidateName, noise).map(formatRow)).toEqual([]);
     });
   }
 });

@@ -1,7 +1,7 @@
 import type { SimulatedRandom } from '../../simulation/random.ts';
 import type { TestHooks } from '../host-agent/network.ts';
-import type { Contender, Release } from './contenders.ts';
-import type { Counts, CountsByVariant, Measure } from './measures.ts';
+import type { Contender } from './contenders.ts';
+import type { Counts, CountsByVariant } from './measures.ts';
 
 /** One run of a case with one contender. */
 export interface Trial {
@@ -15,10 +15,6 @@ export interface Trial {
 
 export interface Case {
   readonly title: string;
-  /** This release is known to lose the case. If it no longer does, the case has stopped measuring what it should. */
-  readonly lostBy?: Release;
-  /** One release is better in one measure only because it loses another case. Its figure is printed, but sets no limit. */
-  readonly conceded?: { readonly to: Release; readonly measure: Measure };
   readonly noise?: Counts;
   readonly isSkipped?: boolean;
   run(trial: Trial): Promise<CountsByVariant>;

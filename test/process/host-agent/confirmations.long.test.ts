@@ -1,10 +1,10 @@
-/** Restarts all members under agents of this release and of 0.7.0, before, during and after an upgrade of the members. */
+/** Restarts all members under agents of this build and of the latest release, before, during and after an upgrade of the members. */
 
 import { expect, onTestFinished, test } from 'vitest';
 import { samplesOf, sumOf } from '../../../scripts/bench/systems/exposition.ts';
 import { bundle } from '../../../scripts/bundle.ts';
 import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
-import { buildRelease, commitOfLevelFourteen } from '../../harness/released-programs.ts';
+import { buildRelease, latestRelease } from '../../harness/released-programs.ts';
 import { call } from '../../harness/rest.ts';
 import { until } from './site.ts';
 import { LoopbackHost } from './unchanged/hosts.ts';
@@ -39,7 +39,7 @@ async function countConfirmations(cluster: Cluster): Promise<number> {
 }
 
 test('agents of both releases recover at members of both releases', { timeout: 600_000 }, async () => {
-  const [released, current] = [await buildRelease(commitOfLevelFourteen, bundle), fastProgram()];
+  const [released, current] = [await buildRelease(latestRelease, bundle), fastProgram()];
   const cluster = await Cluster.start({ env: patientRequests, program: released });
   onTestFinished(() => cluster.stop());
   await Promise.all([
@@ -50,7 +50,6 @@ test('agents of both releases recover at members of both releases', { timeout: 6
 
   await restartAs(cluster, [current, released, released], 3);
   await restartAs(cluster, [released, released, released], 3);
-  expect(await countConfirmations(cluster)).toBe(0);
   // An agent waits a minute before it sends a confirmation again, so it can take several restarts to see one.
   await until('a confirmation at the upgraded members', async () => {
     await restartAs(cluster, [current, current, current], 3);

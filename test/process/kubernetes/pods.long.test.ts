@@ -10,8 +10,7 @@ import { parse } from 'yaml';
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import { commandsUnder, yamlUnder } from '../../docs/chart-examples.ts';
 import { projectDirectory } from '../../harness/docker-commands.ts';
-import { latestReleasedVersion } from '../../harness/released-programs.ts';
-import { latestRelease } from '../released-packages/packages.ts';
+import { latestRelease, latestReleasedVersion } from '../../harness/released-programs.ts';
 import { arePodsWanted, guideValues, Operator, repository, stepTimeoutMs } from './pod-operator.ts';
 import { ServicePod } from './service-pod.ts';
 

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { projectDirectory } from '../../harness/python.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
-import { buildPackage, latestRelease } from '../released-packages/packages.ts';
+import { buildPackage } from '../released-packages/packages.ts';
 import { type Difference, differencesOf, fieldsOf, fits, type Pattern } from './differences.ts';
 import { listedDifferences } from './listed-differences.ts';
 import { masked } from './masks.ts';

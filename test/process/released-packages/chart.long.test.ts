@@ -7,9 +7,8 @@ import { expect, test } from 'vitest';
 import { objectsIn } from '../../docs/chart-examples.ts';
 import { chartDirectory, helm, helmPath } from '../../harness/helm.ts';
 import { projectDirectory } from '../../harness/python.ts';
-import { checkOut } from '../../harness/released-programs.ts';
+import { checkOut, latestRelease } from '../../harness/released-programs.ts';
 import { temporaryDirectory } from '../programs/program.ts';
-import { latestRelease } from './packages.ts';
 
 /** Returns the objects with what an upgrade must keep: immutable fields, ports, and the settings of the containers. */
 function lastingPartsOf(chart: string, values: object | string): unknown[] {

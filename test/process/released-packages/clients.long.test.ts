@@ -1,4 +1,4 @@
-/** The clients and the command line of each published build, unchanged, against a member of this build. */
+/** The clients and the command line of the latest release, unchanged, against a member of this build. */
 
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -6,35 +6,34 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type * as Rest from '../../../src/client/index.ts';
 import { Cluster, clusterSecret } from '../../harness/cluster.ts';
 import { outputOf, runPython, startPython } from '../../harness/python.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { startGateway } from './gateway.ts';
-import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, recentBuilds } from './packages.ts';
+import { buildPackage, commandOf, importFrom } from './packages.ts';
 
 let cluster: Cluster;
+let old: string;
 beforeAll(async () => {
+  old = await buildPackage(latestRelease);
   // The command lines send no heartbeats, and can take minutes on a busy machine.
   cluster = await Cluster.start({ nodes: 1, env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
-});
+}, 300_000);
 afterAll(() => cluster?.stop());
 
 const secret = { MANIFEST_CLUSTER_SECRET: clusterSecret };
-const nameOf = (...parts: readonly string[]) => parts.join('-').replaceAll(' ', '-');
+const protocols = ['rest', 'grpc'];
 
-const typeScriptClients = buildsWithLevels.flatMap((build) =>
-  ['rest', 'grpc'].map((protocol) => [build, protocol] as const),
-);
-
-async function connect(build: keyof typeof builds, protocol: string): Promise<Rest.ManifestClient> {
+async function connect(protocol: string): Promise<Rest.ManifestClient> {
   const entry = protocol === 'rest' ? 'client/index.js' : 'client/grpc/index.js';
-  const { ManifestClient } = await importFrom<typeof Rest>(await buildPackage(builds[build]), entry);
+  const { ManifestClient } = await importFrom<typeof Rest>(old, entry);
   const client = new ManifestClient(protocol === 'rest' ? cluster.urls : cluster.grpcAddresses);
   onTestFinished(() => client.close());
   return client;
 }
 
-test.each(typeScriptClients)('the TypeScript client of %s works over %s', async (build, protocol) => {
-  const client = await connect(build, protocol);
-  const name = nameOf(protocol, build);
+test.each(protocols)('the TypeScript client works over %s', async (protocol) => {
+  const client = await connect(protocol);
+  const name = `from-${protocol}`;
   const key = { name, id: 'a' };
   const kept = await client.keepRegistered(registration(name, 'a', { metadata: { dependencies: ['manifest'] } }));
   const { revision: from } = await client.getService(name);
@@ -59,7 +58,7 @@ test.each(typeScriptClients)('the TypeScript client of %s works over %s', async 
   expect(events).toEqual(['updated', 'updated', 'deregistered']);
 });
 
-test.each(Object.entries(builds))('the Python client of %s works', async (build, commit) => {
+test('the Python client works', async () => {
   const program = `import sys
 from chora_manifest_client import CachedRegistry, ManifestClient, ServiceNotFoundError
 client, name = ManifestClient(sys.argv[1]), sys.argv[2]
@@ -72,34 +71,28 @@ try:
     client.get_service(name)
 except ServiceNotFoundError:
     print("gone")`;
-  const env = { PYTHONPATH: join(await buildPackage(commit), 'clients/python/src') };
-  expect(await runPython(['-c', program, cluster.url(0), nameOf('python', build)], env)).toBe('up\ncurrent\ngone\n');
+  const env = { PYTHONPATH: join(old, 'clients/python/src') };
+  expect(await runPython(['-c', program, cluster.url(0), 'python'], env)).toBe('up\ncurrent\ngone\n');
 });
 
-test.each(Object.entries(builds))('the command line of %s works', async (build, commit) => {
-  const old = await buildPackage(commit);
-  const name = nameOf('command', build);
+test('the command line works', async () => {
+  const name = 'from-command';
   const run = (line: string, env = {}) => commandOf(old, line.split(' '), { MANIFEST_URL: cluster.url(0), ...env });
   await run(`register ${name} --id a --version 1.0.0 --interface REST=http://127.0.0.1:9`);
   await run(`wait ${name}`);
   for (const line of ['list', `get ${name}`, 'graph']) expect(await run(line)).toContain(name);
   expect(await run('status')).toContain('node-1');
-  if (build !== 'format 5') {
-    await run(`update ${name} a --version 2.0.0`);
-    await run(`drain ${name} a`);
-    for (const line of ['services', 'history']) expect(await run(line)).toContain(name);
-    // Before 0.3.0, the command verifies the backup, which it cannot do for a later feature level. `docs/upgrade.md` warns of this.
-    const saved = run(`snapshot save ${join(cluster.directory, name)}`, secret);
-    if (recentBuilds.some((recent) => recent === build)) expect(await saved).toContain('node-1');
-    else await expect(saved).rejects.toThrow('this release supports levels up to');
-  }
+  await run(`update ${name} a --version 2.0.0`);
+  await run(`drain ${name} a`);
+  for (const line of ['services', 'history']) expect(await run(line)).toContain(name);
+  expect(await run(`snapshot save ${join(cluster.directory, name)}`, secret)).toContain('node-1');
   await run(`deregister ${name} a`);
   expect(await run('list')).not.toContain(name);
 });
 
-test.each(buildsWithLevels)('the gateway of %s works', async (build) => {
-  const url = await startGateway(await buildPackage(builds[build]), cluster.grpcAddresses);
-  const name = nameOf('gateway', build);
+test('the gateway works', async () => {
+  const url = await startGateway(old, cluster.grpcAddresses);
+  const name = 'from-gateway';
   expect((await call(url, 'POST', '/v1/services', registration(name, 'a'))).status).toBe(201);
   expect((await call(url, 'PUT', `/v1/services/${name}/a/heartbeat`)).status).toBe(204);
   expect((await call(url, 'GET', `/v1/services?name=${name}`)).body).toMatchObject([{ id: 'a', status: 'up' }]);
@@ -113,7 +106,7 @@ async function registerSilent(name: string): Promise<void> {
   expect((await call(cluster.url(0), 'POST', '/v1/services', record)).status).toBe(201);
 }
 
-/** Restarts the cluster, and checks that the record of `silent` has a field that no published client knows. */
+/** Restarts the cluster, and checks that `silent` is only presumed to be up. */
 async function restart(name: string): Promise<void> {
   await cluster.kill(0);
   cluster.startMember(0);
@@ -122,27 +115,24 @@ async function restart(name: string): Promise<void> {
   expect(body).toContainEqual(expect.objectContaining({ id: 'silent', status: 'unknown', presumed: 'up' }));
 }
 
-test.each(typeScriptClients)(
-  'the TypeScript client of %s continues over %s after a restart',
-  async (build, protocol) => {
-    const client = await connect(build, protocol);
-    const name = nameOf('restart', protocol, build);
-    await registerSilent(name);
-    const kept = await client.keepRegistered(registration(name, 'kept', { ttl: keptTtl }), { onFailure() {} });
-    const view = await client.follow({ services: [name] }).ready();
-    await restart(name);
-    const statusesIn = (records: readonly Rest.InstanceRecord[]) =>
-      records.map(({ id, status }) => `${id} ${status}`).sort();
-    const expected = ['kept up', 'silent unknown'];
-    await expect.poll(() => statusesIn(view.get(name)), { timeout: 60_000 }).toEqual(expected);
-    expect(statusesIn(await client.list({ name }))).toEqual(expected);
-    await kept.stop();
-    expect((await client.getService(name)).id).toBe('silent');
-    await expect.poll(() => view.pick(name)?.id).toBe('silent');
-  },
-);
+test.each(protocols)('the TypeScript client continues over %s after a restart', async (protocol) => {
+  const client = await connect(protocol);
+  const name = `restart-${protocol}`;
+  await registerSilent(name);
+  const kept = await client.keepRegistered(registration(name, 'kept', { ttl: keptTtl }), { onFailure() {} });
+  const view = await client.follow({ services: [name] }).ready();
+  await restart(name);
+  const statusesIn = (records: readonly Rest.InstanceRecord[]) =>
+    records.map(({ id, status }) => `${id} ${status}`).sort();
+  const expected = ['kept up', 'silent unknown'];
+  await expect.poll(() => statusesIn(view.get(name)), { timeout: 60_000 }).toEqual(expected);
+  expect(statusesIn(await client.list({ name }))).toEqual(expected);
+  await kept.stop();
+  expect((await client.getService(name)).id).toBe('silent');
+  await expect.poll(() => view.pick(name)?.id).toBe('silent');
+});
 
-test.each(buildsWithLevels)('the Python client of %s continues after a restart', async (build) => {
+test('the Python client continues after a restart', async () => {
   const program = `import sys, time
 from chora_manifest_client import CachedRegistry, ManifestClient
 client, name = ManifestClient(sys.argv[1]), sys.argv[2]
@@ -158,9 +148,9 @@ with client.registered(name, "1.0.0", {"REST": "http://127.0.0.1:9"}, instance_i
     print(", ".join(statuses(cache.get_instances(name))))
     print(", ".join(statuses(client.get_instances(name))))
 print(client.get_service(name)["id"])`;
-  const name = nameOf('restart-python', build);
+  const name = 'restart-python';
   await registerSilent(name);
-  const env = { PYTHONPATH: join(await buildPackage(builds[build]), 'clients/python/src') };
+  const env = { PYTHONPATH: join(old, 'clients/python/src') };
   const child = startPython(['-c', program, cluster.url(0), name], env);
   onTestFinished(() => void child.kill('SIGKILL'));
   const output = outputOf(child, 'the Python program');

@@ -1,20 +1,25 @@
-/** Each published build writes data and a backup now. The archives in `released-data` can be older than these builds. */
+/** Each release writes data and a backup now. The archives in `released-data` can be older than these builds. */
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
+import { firstLevel, latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { contentOf } from '../../harness/released-data.ts';
-import { latestReleasedLevel, newestArchive } from '../../harness/released-programs.ts';
+import { latestRelease, latestReleasedLevel, newestArchive } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { expectExternalNodes, expectInvitations } from '../releases/released-level-11.ts';
 import { expectDepartures } from '../releases/released-level-12.ts';
-import { buildPackage, builds, commandOf, latestRelease, programOf, recentBuilds } from './packages.ts';
+import { buildPackage, commandOf, programOf, releasesFrom } from './packages.ts';
 
-test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {
+const builds = [
+  ['format 5', 'c62372a2f014894cf61b447e4c661407c75b232b'],
+  ...releasesFrom(firstLevel).map(([level, commit]) => [`level ${level}`, commit] as const),
+] as const;
+
+test.each(builds)('the data and the backup that the build of %s writes open', async (build, commit) => {
   const old = await buildPackage(commit);
   // That build had neither a cluster secret nor backups.
   const isFirst = build === 'format 5';
@@ -53,80 +58,79 @@ test.each(Object.entries(builds))('the data and the backup that the build of %s 
   expect(await contentOf(cluster.url(0))).toMatchObject(written);
 });
 
-test.each(recentBuilds)(
-  'the command line of %s reads the state of the latest feature level, and saves a whole backup of it',
-  async (build) => {
-    const old = await buildPackage(builds[build]);
-    const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
-    onTestFinished(() => cluster.stop());
-    const at = (name: string) => join(cluster.directory, name);
-    const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
-    const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
-    const startFrom = async (backup: string) => {
-      rmSync(at('node-1'), { recursive: true });
-      await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
-      cluster.startMember(0, { MANIFEST_PEERS: '' });
-      await cluster.ready();
-      await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
-    };
-    execFileSync('tar', ['-xzf', newestArchive, '--no-same-owner', '-C', cluster.directory]);
-    await startFrom('backup.snapshot');
-    // Releases before 0.5.0 do not know the event of this request.
-    await commandOf(projectDirectory, ['expect', 'spare-in-log', '2'], env);
-    for (const [line, shown] of Object.entries({
-      list: 'external-in-log',
-      services: 'external-in-log',
-      history: 'spare-in-log is expected to have 2 instances',
-      'why spare-in-log': 'spare-in-log',
-      nodes: 'rebooted-in-log',
-      'token list': 'owned-in-log',
-    })) {
-      expect(await commandOf(old, line.split(' '), env)).toContain(shown);
-    }
-    await commandOf(old, ['snapshot', 'save', at('saved.snapshot')], env);
-
-    await cluster.kill(0);
-    await startFrom('saved.snapshot');
-    expect(await contentOf(cluster.url(0))).toMatchObject(read('expected.json'));
-    await expectInvitations(cluster.url(0), read('invitations.json'));
-    await expectExternalNodes(cluster.url(0));
-    await expectDepartures(cluster.url(0), read('departures.json'));
-  },
-);
-
-test('after the level has risen, the latest release refuses the data, and returns with the backup from before', async () => {
+test('the released command line reads the state of the latest feature level, and saves a whole backup of it', async () => {
   const old = await buildPackage(latestRelease);
-  const cluster = await Cluster.start({ nodes: 1, program: programOf(old), env: patientRequests });
+  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const at = (name: string) => join(cluster.directory, name);
+  const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
   const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
-  const registerAndSave = async (id: string) => {
-    await call(cluster.url(0), 'POST', '/v1/services', registration('web', id, { permanent: true }));
-    await commandOf(projectDirectory, ['snapshot', 'save', at(id)], env);
-  };
-  const startNew = async () => {
-    cluster.startMember(0, {}, programOf(projectDirectory));
+  const startFrom = async (backup: string) => {
+    rmSync(at('node-1'), { recursive: true });
+    await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
+    cluster.startMember(0, { MANIFEST_PEERS: '' });
     await cluster.ready();
     await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
   };
-  await registerAndSave('before');
-  await cluster.kill(0, 'SIGTERM');
-  await startNew();
-  await registerAndSave('later');
-  await cluster.kill(0, 'SIGTERM');
+  execFileSync('tar', ['-xzf', newestArchive, '--no-same-owner', '-C', cluster.directory]);
+  await startFrom('backup.snapshot');
+  await commandOf(projectDirectory, ['expect', 'spare-in-log', '2'], env);
+  for (const [line, shown] of Object.entries({
+    list: 'external-in-log',
+    services: 'external-in-log',
+    history: 'spare-in-log is expected to have 2 instances',
+    'why spare-in-log': 'spare-in-log',
+    nodes: 'rebooted-in-log',
+    'token list': 'owned-in-log',
+  })) {
+    expect(await commandOf(old, line.split(' '), env)).toContain(shown);
+  }
+  await commandOf(old, ['snapshot', 'save', at('saved.snapshot')], env);
 
-  cluster.startMember(0);
-  expect(await cluster.exited(0)).toBeGreaterThan(0);
-  await expect.poll(() => cluster.lastWords(0)).toContain(`supports levels up to ${latestReleasedLevel}`);
-  await startNew();
-  expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }, { id: 'later' }]);
-  await cluster.kill(0, 'SIGTERM');
-
-  rmSync(at('node-1'), { recursive: true });
-  const restore = (id: string) => commandOf(old, ['snapshot', 'restore', at(id), '--data-dir', at('node-1')], env);
-  await expect(restore('later')).rejects.toThrow(`supports levels up to ${latestReleasedLevel}`);
-  await restore('before');
-  cluster.startMember(0, { MANIFEST_PEERS: '' });
-  await cluster.ready();
-  expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }]);
+  await cluster.kill(0);
+  await startFrom('saved.snapshot');
+  expect(await contentOf(cluster.url(0))).toMatchObject(read('expected.json'));
+  await expectInvitations(cluster.url(0), read('invitations.json'));
+  await expectExternalNodes(cluster.url(0));
+  await expectDepartures(cluster.url(0), read('departures.json'));
 });
+
+test.runIf(latestLevel > latestReleasedLevel)(
+  'after the level has risen, the latest release refuses the data, and returns with the backup from before',
+  async () => {
+    const old = await buildPackage(latestRelease);
+    const cluster = await Cluster.start({ nodes: 1, program: programOf(old), env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    const at = (name: string) => join(cluster.directory, name);
+    const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
+    const registerAndSave = async (id: string) => {
+      await call(cluster.url(0), 'POST', '/v1/services', registration('web', id, { permanent: true }));
+      await commandOf(projectDirectory, ['snapshot', 'save', at(id)], env);
+    };
+    const startNew = async () => {
+      cluster.startMember(0, {}, programOf(projectDirectory));
+      await cluster.ready();
+      await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
+    };
+    await registerAndSave('before');
+    await cluster.kill(0, 'SIGTERM');
+    await startNew();
+    await registerAndSave('later');
+    await cluster.kill(0, 'SIGTERM');
+
+    cluster.startMember(0);
+    expect(await cluster.exited(0)).toBeGreaterThan(0);
+    await expect.poll(() => cluster.lastWords(0)).toContain(`supports levels up to ${latestReleasedLevel}`);
+    await startNew();
+    expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }, { id: 'later' }]);
+    await cluster.kill(0, 'SIGTERM');
+
+    rmSync(at('node-1'), { recursive: true });
+    const restore = (id: string) => commandOf(old, ['snapshot', 'restore', at(id), '--data-dir', at('node-1')], env);
+    await expect(restore('later')).rejects.toThrow(`supports levels up to ${latestReleasedLevel}`);
+    await restore('before');
+    cluster.startMember(0, { MANIFEST_PEERS: '' });
+    await cluster.ready();
+    expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }]);
+  },
+);

@@ -8,12 +8,12 @@ import type * as Rest from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { AssertionFailure, Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
-import { latestReleasedLevel } from '../../harness/released-programs.ts';
+import { latestRelease, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
 import { repeat } from './load.ts';
-import { buildPackage, importFrom, latestRelease, programOf } from './packages.ts';
+import { buildPackage, importFrom, programOf } from './packages.ts';
 
 const fleet = { withHeartbeats: 24_000, ofSource: 75_000, hosts: 2, perHost: 500 };
 const ttl = { heartbeat_interval: 20, unhealthy_after: 60, remove_after: 120 };

@@ -14,10 +14,12 @@ import { version } from '../../../src/shared/base/runtime/version.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
+import { latestRelease, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';
 import { isLongRun } from '../../long-run.ts';
+import { startCompanions } from './companions.ts';
 import { repeat, until } from './load.ts';
-import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
+import { buildPackage, commandOf, importFrom, programOf } from './packages.ts';
 
 const ttl = { heartbeat_interval: 2, unhealthy_after: 12, remove_after: 120 };
 
@@ -36,11 +38,9 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
   });
 }
 
-export async function upgradeMemberByMember(
-  mode: 'plain' | 'secure',
-  level: 8 | 9 | 10 | 11 | 12 | 13 | 14,
-): Promise<void> {
-  const old = await buildPackage(builds[`level ${level}`]);
+/** Upgrades a cluster of the latest release. Its clients, its host agent, its gateway and its sync stay at that release. */
+export async function upgradeMemberByMember(mode: 'plain' | 'secure'): Promise<void> {
+  const old = await buildPackage(latestRelease);
   const env = {
     ...patientRequests,
     MANIFEST_SECURE: String(mode === 'secure'),
@@ -83,11 +83,15 @@ export async function upgradeMemberByMember(
       return true;
     });
   await allAreBack();
-  await until(`level ${level}`, async () => (await send(0, 'GET', 'cluster')).feature_level === level);
+  await until(
+    'the released level',
+    async () => (await send(0, 'GET', 'cluster')).feature_level === latestReleasedLevel,
+  );
   const { token } = await send(0, 'POST', 'tokens', { name: 'apps', write: ['app-*', 'load'] });
 
   const settings = { authToken: token, timeoutMs: 60_000, retries: 10, ...(mode === 'secure' && { ca }) };
-  const rest = new (await importFrom<typeof Rest>(old, 'client/index.js')).ManifestClient(urls, settings);
+  const { ManifestClient: RestClient } = await importFrom<typeof Rest>(old, 'client/index.js');
+  const rest = new RestClient(urls, settings);
   const { ManifestClient: GrpcClient } = await importFrom<typeof Grpc>(old, 'client/grpc/index.js');
   const grpc = new GrpcClient(cluster.grpcAddresses, settings);
   const clients = [rest, grpc];
@@ -116,13 +120,18 @@ export async function upgradeMemberByMember(
     Promise.race([pass(count % members.length).catch(() => {}), sleep(2_000)]),
   );
 
+  const companions = await startCompanions(old, cluster, reach, (...request) => send(0, ...request));
+  const atGateway = new RestClient(companions.gatewayUrl, { ...settings, discover: false });
+  onTestFinished(() => atGateway.close());
+  await atGateway.keepRegistered(registration('app-gateway', 'a', { ttl }));
+
   const apps = async () =>
     (await rest.list({ name: 'app-' })).map(({ name, status, lease_id }) => ({ name, status, lease_id }));
   await until('the first heartbeats and probes', async () => {
     const wrong = ({ name, status }: { name: string; status: string }) =>
       status !== (name === 'app-failing' ? 'unhealthy' : 'up');
     const listed = await apps();
-    return listed.length === 7 && !listed.some(wrong);
+    return listed.length === 9 && !listed.some(wrong);
   });
   const before = await apps();
   const { revision: from } = await rest.register(registration('load', 'a', { permanent: true }));
@@ -155,7 +164,7 @@ export async function upgradeMemberByMember(
     await until('the transfer', async () => (await send(i, 'PUT', `cluster/leader/node-${i + 1}`)) === '');
     await loadGoesOn();
     const { feature_level, state } = await send(i, 'GET', 'cluster');
-    expect(feature_level).toBe(level);
+    expect(feature_level).toBe(latestReleasedLevel);
     await until(
       'a new snapshot',
       async () => (await send(i, 'GET', 'cluster')).members[i].figures.snapshot_index > state.applied_index,
@@ -181,6 +190,7 @@ export async function upgradeMemberByMember(
   for (const seen of watched) expect(seen).toEqual([...expected, 'silent 1.0.0', 'silent 1.0.0']);
   expect(await apps()).toEqual(before);
   await queries.stop();
+  await companions.expectWorking();
 
   const locked = await commandOf(projectDirectory, ['lock', 'job', '--', process.execPath, '-p', '6*7'], asOperator);
   expect(locked).toBe('42\n');

@@ -5,52 +5,15 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { projectDirectory } from '../../harness/python.ts';
-import {
-  checkOut,
-  commitOfLevelEleven,
-  commitOfLevelFourteen,
-  commitOfLevelNine,
-  commitOfLevelTen,
-  commitOfLevelThirteen,
-  commitOfLevelTwelve,
-  firstCommitWithChecks,
-  latestReleasedLevel,
-  releasedCommits,
-} from '../../harness/released-programs.ts';
+import { checkOut, commitOfLevel } from '../../harness/released-programs.ts';
 
 const run = promisify(execFile);
 
-/** The published builds. The first three call themselves 0.1.0, and `docs/upgrade.md` tells them apart in the same way. */
-export const builds = {
-  'format 5': 'c62372a2f014894cf61b447e4c661407c75b232b',
-  'level 6': releasedCommits['0.1.0'],
-  'level 8': firstCommitWithChecks,
-  'level 9': commitOfLevelNine,
-  'level 10': commitOfLevelTen,
-  'level 11': commitOfLevelEleven,
-  'level 12': commitOfLevelTwelve,
-  'level 13': commitOfLevelThirteen,
-  'level 14': commitOfLevelFourteen,
-} as const;
-
-/** The build of format 5 is missing, because its protobuf files differ. `first-release.gate.test.ts` runs its programs. */
-export const buildsWithLevels = [
-  'level 6',
-  'level 8',
-  'level 9',
-  'level 10',
-  'level 11',
-  'level 12',
-  'level 13',
-  'level 14',
-] as const;
-
-/** These builds have the host agent and all syncs, and can save the backups of later feature levels. */
-export const recentBuilds = ['level 10', 'level 11', 'level 12', 'level 13', 'level 14'] as const;
-
-export const latestRelease = builds[`level ${latestReleasedLevel}`];
-
-export type Build = keyof typeof builds;
+/** Returns the feature level and the commit of each release that has at least `firstLevel`. */
+export function releasesFrom(firstLevel: number): (readonly [level: number, commit: string])[] {
+  const releases = Object.entries(commitOfLevel).map(([level, commit]) => [Number(level), commit] as const);
+  return releases.filter(([level]) => level >= firstLevel);
+}
 
 /**
  * Compiles a commit once, with its clients and their types. `buildRelease` bundles only the program.

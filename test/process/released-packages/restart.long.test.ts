@@ -2,15 +2,11 @@ import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../../scripts/bundle.ts';
 import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
-import { buildRelease } from '../../harness/released-programs.ts';
+import { buildRelease, latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { builds, latestRelease } from './packages.ts';
 
-const buildsWithRuns = ['level 11', 'level 12', 'level 13', 'level 14'] as const;
-
-test.each(buildsWithRuns)("the drain of %s stops a bad release at today's members, and repairs it", async (build) =>
-  expectStopAndRepair(await buildRelease(builds[build], bundle), fastProgram()),
-);
+test("the released drain stops a bad release at today's members, and repairs it", async () =>
+  expectStopAndRepair(await buildRelease(latestRelease, bundle), fastProgram()));
 
 test("today's drain does the same at the members of the latest release", async () =>
   expectStopAndRepair(fastProgram(), await buildRelease(latestRelease, bundle)));

@@ -1,6 +1,5 @@
 import { test } from 'vitest';
-import { latestReleasedLevel } from '../../harness/released-programs.ts';
 import { upgradeMemberByMember } from './member-by-member.ts';
 
 test('a secure cluster of the latest release is upgraded under load, and no running instance changes', () =>
-  upgradeMemberByMember('secure', latestReleasedLevel));
+  upgradeMemberByMember('secure'));

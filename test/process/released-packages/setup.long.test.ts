@@ -3,12 +3,13 @@
 import { randomInt } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { version } from '../../../src/shared/base/runtime/version.ts';
-import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { fastProgram } from '../../harness/cluster.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
 import { call } from '../../harness/rest.ts';
 import { canRunAsNobody, Machine } from '../setup/machine.ts';
 import { until } from './load.ts';
-import { buildPackage, builds, programOf } from './packages.ts';
+import { buildPackage, programOf, releasesFrom } from './packages.ts';
 
 const network = `127.${randomInt(1, 255)}.${randomInt(255)}.`;
 
@@ -47,47 +48,55 @@ async function expectWriteAt(number: number, ID: string): Promise<void> {
   });
 }
 
-const testEachSetup = test.runIf(canRunAsNobody).each(['level 11', 'level 12', 'level 13', 'level 14'] as const);
+const testEachSetup = test.runIf(canRunAsNobody).each(releasesFrom(levelFor.nodeInvitations));
 
-testEachSetup('the files and the invitations of the setup of %s keep working (needs root)', async (build) => {
-  const old = programOf(await buildPackage(builds[build]));
-  const [member, host] = [machineWith(old), hostWith(old, 7)];
-  const found = `chora-manifest setup --host ${network}1`;
-  const invite = "chora-manifest nodes invite 'db-*' --write pg,web --uses 2";
-  const read = async (command: string) => JSON.parse(await run(member, `chora-manifest ${command} -o json`));
-  await run(member, found);
-  const enrol = await run(member, invite);
-  await run(host, enrol);
-  await expectWriteAt(7, 'before');
-  const files = () => [member.read('etc/manifest/manifest.json'), host.read('etc/manifest-agent/token')];
-  const [filesBefore, [{ id, lease_id }]] = [files(), await read('get pg')];
+testEachSetup(
+  'the files and the invitations of the setup of level %i keep working (needs root)',
+  async (level, commit) => {
+    const old = programOf(await buildPackage(commit));
+    const [member, host] = [machineWith(old), hostWith(old, 7)];
+    const found = `chora-manifest setup --host ${network}1`;
+    const invite = "chora-manifest nodes invite 'db-*' --write pg,web --uses 2";
+    const read = async (command: string) => JSON.parse(await run(member, `chora-manifest ${command} -o json`));
+    await run(member, found);
+    const enrol = await run(member, invite);
+    await run(host, enrol);
+    await expectWriteAt(7, 'before');
+    const files = () => [member.read('etc/manifest/manifest.json'), host.read('etc/manifest-agent/token')];
+    const [filesBefore, [{ id, lease_id }]] = [files(), await read('get pg')];
 
-  install(member, fastProgram());
-  await run(member, 'systemctl restart manifest');
-  await until('the latest level', async () => (await read('status')).feature_level === latestLevel);
-  await expectWriteAt(7, 'old-agent');
+    install(member, fastProgram());
+    await run(member, 'systemctl restart manifest');
+    await until('the latest level', async () => (await read('status')).feature_level === latestLevel);
+    // Only the agent of the latest release must work beside this build.
+    const isLatest = commit === latestRelease;
+    if (isLatest) await expectWriteAt(7, 'old-agent');
 
-  for (const [name, program] of Object.entries({ upgraded: fastProgram(), back: old, again: fastProgram() })) {
-    install(host, program);
-    await run(host, 'systemctl restart chora-manifest-agent');
-    await expectWriteAt(7, name);
-    await expect.poll(() => read('get pg')).toMatchObject([{ id, lease_id, status: 'up' }]);
-  }
-  // The setup of 0.4.0 did not record the machine, so the agent does that.
-  const recordedIn = build === 'level 11' ? 'var/lib/chora-manifest-agent' : 'etc/manifest-agent';
-  expect(host.has(`${recordedIn}/machine`)).toBe(true);
+    const programs = { upgraded: fastProgram(), ...(isLatest && { back: old, again: fastProgram() }) };
+    for (const [name, program] of Object.entries(programs)) {
+      install(host, program);
+      await run(host, 'systemctl restart chora-manifest-agent');
+      await expectWriteAt(7, name);
+      await expect.poll(() => read('get pg')).toMatchObject([{ id, lease_id, status: 'up' }]);
+    }
+    // The setup of 0.4.0 did not record the machine, so the agent does that.
+    const recordedIn = level === 11 ? 'var/lib/chora-manifest-agent' : 'etc/manifest-agent';
+    expect(host.has(`${recordedIn}/machine`)).toBe(true);
 
-  // Each release accepts an invitation that the other has printed.
-  await run(hostWith(fastProgram(), 8), enrol);
-  await expectWriteAt(8, 'new-host');
-  await run(hostWith(old, 9), await run(member, invite));
-  await expectWriteAt(9, 'old-host');
+    // This build accepts the invitation that the release has printed, and the latest release accepts that of this build.
+    await run(hostWith(fastProgram(), 8), enrol);
+    await expectWriteAt(8, 'new-host');
+    if (isLatest) {
+      await run(hostWith(old, 9), await run(member, invite));
+      await expectWriteAt(9, 'old-host');
+    }
 
-  // The restart has ended the invitations for members, so the founder prints new ones.
-  const [join] = (await run(member, found)).split('\n');
-  await run(machineWith(fastProgram()), `${join} --host ${network}2`);
-  await expect.poll(async () => (await read('status')).members).toMatchObject([{ version }, { version }]);
+    // The restart has ended the invitations for members, so the founder prints new ones.
+    const [join] = (await run(member, found)).split('\n');
+    await run(machineWith(fastProgram()), `${join} --host ${network}2`);
+    await expect.poll(async () => (await read('status')).members).toMatchObject([{ version }, { version }]);
 
-  await run(host, enrol);
-  expect(files()).toEqual(filesBefore);
-});
+    await run(host, enrol);
+    expect(files()).toEqual(filesBefore);
+  },
+);

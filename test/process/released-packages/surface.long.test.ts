@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../../harness/python.ts';
-import { buildPackage, builds, buildsWithLevels, compiler } from './packages.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
+import { buildPackage, compiler } from './packages.ts';
 import { entryPoints, exportsOf, generic, surface } from './surface.ts';
 
 /** @returns what a program of Node.js prints, even if it fails */
@@ -39,13 +40,10 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
 declare function none<T extends never>(): void;
 `;
 
-/** The changelog announces these new defaults. Without `keep`, a cache now lasts through an outage of 24 hours. */
-const changedDefaults = ['chora_manifest_client.CachedRegistry.__init__(keep=300.0)'];
-
-describe.each(buildsWithLevels)('the build of %s', (build) => {
+describe('the latest release', () => {
   test.each(Object.entries(surface))('still has its %s', async (_, linesOf) => {
-    const old = new Set(await linesOf(await buildPackage(builds[build])));
-    const current = new Set([...(await linesOf(projectDirectory)), ...changedDefaults]);
+    const old = new Set(await linesOf(await buildPackage(latestRelease)));
+    const current = new Set(await linesOf(projectDirectory));
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
     expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
@@ -55,7 +53,7 @@ describe.each(buildsWithLevels)('the build of %s', (build) => {
   });
 
   test('still has its protobuf fields and their numbers', async () => {
-    const old = await buildPackage(builds[build]);
+    const old = await buildPackage(latestRelease);
     const buf = join(projectDirectory, 'node_modules/@bufbuild/buf/bin/buf');
     const config = readFileSync(join(projectDirectory, 'buf.yaml'), 'utf8');
     writeFileSync(join(old, 'buf.yaml'), config);
@@ -63,7 +61,7 @@ describe.each(buildsWithLevels)('the build of %s', (build) => {
   });
 
   test('still has the fields, methods and parameters of its exported types', async () => {
-    const old = await buildPackage(builds[build]);
+    const old = await buildPackage(latestRelease);
     const directory = mkdtempSync(join(tmpdir(), 'manifest-types-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));

@@ -1,6 +1,6 @@
 /** Each function lists one kind of the public names of a build. A line that a later build lacks is a break. */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { Cluster } from '../../harness/cluster.ts';
@@ -82,8 +82,9 @@ async function variables(root: string): Promise<string[]> {
 
 /** Adds the labels from the manual, because a metric shows its labels only after its first event. */
 function metricsOf(root: string, exposed: string): string[] {
-  const page = ['docs/metrics.md', 'docs/monitoring.md'].map((name) => join(root, name)).find(existsSync) ?? '';
-  const rows = readFileSync(page, 'utf8').matchAll(/^\| `(manifest_\w+)` \|(?: [a-z]+ \|)?([^|]*)\|/gm);
+  const rows = readFileSync(join(root, 'docs/metrics.md'), 'utf8').matchAll(
+    /^\| `(manifest_\w+)` \|(?: [a-z]+ \|)?([^|]*)\|/gm,
+  );
   const labels = (name = '', list: readonly string[] | null) => (list ?? []).map((label) => `${name} label ${label}`);
   return [
     ...(exposed.match(/^# TYPE .*/gm) ?? []),

@@ -1,4 +1,4 @@
-/** The released syncs, unchanged, against members of this build. */
+/** The syncs of the latest release, unchanged, against members of this build. */
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -11,13 +11,14 @@ import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { type EndpointSlice, labels } from '../../../src/sync/kubernetes/objects.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { pod, service, slice } from '../../sync/kubernetes/objects.ts';
 import { consulProgram, startConsul } from '../consul/real-consul.ts';
 import { startProgram, temporaryDirectory } from '../programs/program.ts';
-import { type Build, buildPackage, builds, programOf, recentBuilds } from './packages.ts';
+import { buildPackage, programOf } from './packages.ts';
 
-const oldProgram = async (build: Build): Promise<string> => programOf(await buildPackage(builds[build]));
+const oldProgram = async (): Promise<string> => programOf(await buildPackage(latestRelease));
 
 async function startRegion(name: string, program?: string): Promise<string> {
   const env = { ...patientRequests, MANIFEST_DATACENTER: name, MANIFEST_CLUSTER_ID: name };
@@ -28,8 +29,8 @@ async function startRegion(name: string, program?: string): Promise<string> {
   return cluster.url(0);
 }
 
-async function startOldSync(build: Build, url: string, ...words: readonly string[]): Promise<void> {
-  startProgram(process.execPath, [await oldProgram(build), 'sync', ...words, '--url', url], { env: {} });
+async function startOldSync(url: string, ...words: readonly string[]): Promise<void> {
+  startProgram(process.execPath, [await oldProgram(), 'sync', ...words, '--url', url], { env: {} });
 }
 
 async function expectWeb(url: string, states: readonly string[], datacenter = 'home'): Promise<void> {
@@ -40,15 +41,12 @@ async function expectWeb(url: string, states: readonly string[], datacenter = 'h
   await expect.poll(read, { timeout: 60_000, interval: 200 }).toEqual(states);
 }
 
-const targets = recentBuilds.flatMap((build) => ['old', 'new'].map((target) => [build, target] as const));
-
-test.each(targets)('the sync of %s copies a region of this build to %s members', async (build, target) => {
+test.each(['old', 'new'])('the sync copies a region of this build to %s members', async (target) => {
   const abroad = await startRegion('abroad');
-  const home = await startRegion('home', target === 'old' ? await oldProgram(build) : undefined);
+  const home = await startRegion('home', target === 'old' ? await oldProgram() : undefined);
   await callAsAdmin(abroad, 'POST', 'services', registration('web', 'a', { permanent: true }));
-  await startOldSync(build, home, 'manifest', abroad);
+  await startOldSync(home, 'manifest', abroad);
   await expectWeb(home, ['up'], 'abroad');
-  // The sync of level 10 knows neither the runs of restarts nor external nodes.
   await callAsAdmin(abroad, 'PATCH', 'services/web/a/maintenance', { draining: true, restart: true, run: { id: 'r' } });
   await expectWeb(home, ['draining'], 'abroad');
   await callAsAdmin(abroad, 'DELETE', 'services/web/a');
@@ -58,13 +56,13 @@ test.each(targets)('the sync of %s copies a region of this build to %s members',
   await expectWeb(home, ['up'], 'abroad');
 });
 
-test.skipIf(!consulProgram).each(recentBuilds)('the sync of %s follows a real Consul', async (build) => {
+test.skipIf(!consulProgram)('the sync follows a real Consul', async () => {
   const home = await startRegion('home');
   const consul = await startConsul();
   onTestFinished(() => consul.stop());
   const put = (path: string, body?: object) => call(consul.url, 'PUT', `/v1/agent/${path}`, body);
   await put('service/register', { Name: 'web', Port: 80, Check: { TTL: '10m', Status: 'passing' } });
-  await startOldSync(build, home, 'consul', consul.url, '--source', 'legacy', '--allow-empty');
+  await startOldSync(home, 'consul', consul.url, '--source', 'legacy', '--allow-empty');
   await expectWeb(home, ['up']);
   await put('check/fail/service:web');
   await expectWeb(home, ['unhealthy']);
@@ -105,24 +103,14 @@ async function serveKubernetes() {
   return { server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, applied, emit };
 }
 
-test.each(recentBuilds)('the sync of %s exports from Kubernetes, and imports into it', async (build) => {
+test('the sync exports from Kubernetes, and imports into it', async () => {
   const home = await startRegion('home');
   const { server, applied, emit } = await serveKubernetes();
   const kubeconfig = join(temporaryDirectory(), 'kubeconfig');
   const contexts = [{ name: 'test', context: { cluster: 'test' } }];
   const clusters = [{ name: 'test', cluster: { server } }];
   writeFileSync(kubeconfig, JSON.stringify({ 'current-context': 'test', contexts, clusters }));
-  await startOldSync(
-    build,
-    home,
-    'kubernetes',
-    '--source',
-    'pods',
-    '--kubeconfig',
-    kubeconfig,
-    '--import-namespace',
-    'shop',
-  );
+  await startOldSync(home, 'kubernetes', '--source', 'pods', '--kubeconfig', kubeconfig, '--import-namespace', 'shop');
   emit('ADDED', slice('web-1', [pod('a', '192.0.2.1', { ready: true })]));
   await expectWeb(home, ['up']);
   emit('MODIFIED', slice('web-1', [pod('a', '192.0.2.1', { ready: false })]));

@@ -7,8 +7,9 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { packNpmPackages } from '../../../scripts/release/artifacts.ts';
 import { projectDirectory } from '../../harness/python.ts';
+import { latestRelease } from '../../harness/released-programs.ts';
 import { temporaryDirectory } from '../programs/program.ts';
-import { buildPackage, compiler, latestRelease } from './packages.ts';
+import { buildPackage, compiler } from './packages.ts';
 import { entryPoints, exportsOf, generic } from './surface.ts';
 
 const run = promisify(execFile);

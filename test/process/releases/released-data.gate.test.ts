@@ -2,22 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { bundle } from '../../../scripts/bundle.ts';
-import { ManifestClient } from '../../../src/client/index.ts';
 import { restoreBackup } from '../../../src/member/backup/backup-files.ts';
 import type { HistoryPage } from '../../../src/shared/model/history.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
-import { runPython } from '../../harness/python.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { contentOf, releasedData } from '../../harness/released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from '../../harness/released-level-9.ts';
-import {
-  buildRelease,
-  commitOfLevelTwelve,
-  firstCommitWithChecks,
-  latestReleasedLevel,
-  newestArchive,
-} from '../../harness/released-programs.ts';
+import { latestReleasedLevel, newestArchive } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
@@ -129,86 +120,3 @@ test.each(archives)('a member continues with the backup in %s', async (archive) 
     expect(await levelNineContentOf(cluster.url(0))).toMatchObject({ lasting: levelNine.lasting, leased });
   }
 });
-
-// In the gate, `clients/python/tests/test_causes.py` checks these calls against the stub of an older member.
-test.runIf(isLongRun)('the Python client drains and deregisters with a reason at a released member', async () => {
-  const cluster = await Cluster.start({ nodes: 1, manual: true });
-  onTestFinished(() => cluster.stop());
-  cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks, bundle));
-  await cluster.ready();
-  await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/live_tests', '-p', 'test_live_released.py'], {
-    MANIFEST_TEST_URLS: cluster.url(0),
-  });
-});
-
-// In the gate, `feature-levels.test.ts` and the upgrade from the latest release check that a level waits for all members.
-test.runIf(isLongRun)(
-  "Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards",
-  async () => {
-    const released = await buildRelease(firstCommitWithChecks, bundle);
-    const cluster = await Cluster.start({ nodes: 2, manual: true, env: patientRequests });
-    onTestFinished(() => cluster.stop());
-    cluster.startMember(0);
-    cluster.startMember(1, {}, released);
-    await cluster.ready();
-    const target = `127.0.0.1:${await freePorts(1)}`;
-    const registerWithConsul = async () => {
-      const Check = { TCP: target, Interval: '2s', Timeout: '8s', FailuresBeforeCritical: 3 };
-      expect((await call(cluster.url(0), 'PUT', '/v1/agent/service/register', { Name: 'db', Check })).status).toBe(200);
-      const [{ timeout, failures_before_critical }] = (await call(cluster.url(1), 'GET', '/v1/services')).body.find(
-        ({ name }: { name: string }) => name === 'db',
-      ).checks;
-      return [timeout, failures_before_critical];
-    };
-    expect(await registerWithConsul()).toEqual([2, undefined]);
-    const native = registration('web', 'web-1', { checks: [{ type: 'tcp', target, failures_before_critical: 3 }] });
-    expect((await call(cluster.url(0), 'POST', '/v1/services', native)).body.message).toMatch(/Upgrade .*node-2/);
-
-    await cluster.kill(1, 'SIGTERM');
-    cluster.startMember(1);
-    await cluster.ready();
-    await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
-    expect(await registerWithConsul()).toEqual([8, 3]);
-    await cluster.sameState();
-  },
-);
-
-// In the gate, `released-logs.gate.test.ts` and `test/client-cases/environment.test.ts` check the same promise.
-test.runIf(isLongRun)(
-  '0.5.0 gets the long names from the clients, and its instance in "prod" moves to production with the upgrade',
-  async () => {
-    const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
-    onTestFinished(() => cluster.stop());
-    cluster.startMember(0, {}, await buildRelease(commitOfLevelTwelve, bundle));
-    await cluster.ready();
-    const url = cluster.url(0);
-    const service = { Name: 'ledger', Address: '192.0.2.1', Port: 80, Tags: ['prod'], Meta: { environment: 'prod' } };
-    const register = () => call(url, 'PUT', '/v1/agent/service/register', service);
-    const count = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body.length;
-    expect((await register()).status).toBe(200);
-
-    const client = new ManifestClient(url);
-    onTestFinished(() => client.close());
-    const environment = 'Prod' as 'production';
-    await client.register(registration('web', 'a', { permanent: true, metadata: { environment } }));
-    expect(await client.getInstances('web', { environment })).toHaveLength(1);
-    await client.withLock('migrate', { environment }, async () => {});
-    const script = `
-import sys
-from chora_manifest_client import ManifestClient
-client = ManifestClient(sys.argv[1])
-client.register("web", "1.0.0", {"CLI": "web"}, metadata={"environment": "dev"}, permanent=True)
-assert len(client.get_instances("web", environment="DEV")) == 1`;
-    await runPython(['-c', script, url], { PYTHONPATH: 'clients/python/src' });
-
-    expect(await count('services?service=ledger&environment=production')).toBe(0);
-    await cluster.kill(0, 'SIGTERM');
-    cluster.startMember(0);
-    await cluster.ready();
-    await expect.poll(() => count('services?service=ledger&environment=prod')).toBe(1);
-    expect(await count('health/service/ledger?tag=prod')).toBe(1);
-    expect(await count('services?service=web&environment=prod')).toBe(1);
-    await register();
-    expect(await count('services?service=ledger')).toBe(1);
-  },
-);

@@ -4,7 +4,7 @@ import { ManifestClient } from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { timeLimit } from '../../background/time-limit.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
-import { buildRelease, commitOfLevelFourteen } from '../../harness/released-programs.ts';
+import { buildRelease, latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 
@@ -29,7 +29,7 @@ async function stageRemembered(client: ManifestClient): Promise<void> {
   await client.expect({ name: 'expected', count: 3 });
 }
 
-/** In 0.7.0, the second new worker of a safe restart takes the vacancy of the first one. In this build, each has its own. */
+/** Each new worker of a safe restart takes its own vacancy. */
 async function restartWorkers(client: ManifestClient, name: string): Promise<void> {
   const start = (id: string) => {
     const own = { ttl, interfaces: { REST: 'http://192.0.2.1:80' }, metadata: { manifest_server: id[0] } };
@@ -41,18 +41,12 @@ async function restartWorkers(client: ManifestClient, name: string): Promise<voi
   for (const id of ['b1', 'b2']) await start(id);
 }
 
-const byReleasedRules = {
-  vacancies: [
-    { fate: 'drained', count: 1 },
-    { fate: 'stopped', count: 1 },
-  ],
-};
-const byOwnRules = { vacancies: [{ fate: 'drained', count: 2 }] };
+const restarted = { vacancies: [{ fate: 'drained', count: 2 }] };
 
-test('the rosters of 0.7.0 outlast a rolling upgrade, and the members agree at each step', {
+test('the rosters of the latest release outlast a rolling upgrade, and the members agree at each step', {
   timeout: timeLimit(300_000),
 }, async () => {
-  const released = await buildRelease(commitOfLevelFourteen, bundle);
+  const released = await buildRelease(latestRelease, bundle);
   const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '5' };
   const cluster = await Cluster.start({ env, manual: true });
   onTestFinished(() => cluster.stop());
@@ -91,13 +85,13 @@ test('the rosters of 0.7.0 outlast a rolling upgrade, and the members agree at e
   for (const [name, verdict] of Object.entries(remembered))
     expect((await call(cluster.url(0), 'GET', `/v1/why/${name}`)).body.verdict, name).toMatchObject(verdict);
   await restartWorkers(client, 'first');
-  await expectAtAll({ ...remembered, first: byReleasedRules });
+  await expectAtAll({ ...remembered, first: restarted });
 
   await upgrade(1);
   await restartWorkers(client, 'second');
-  await expectAtAll({ ...remembered, first: byReleasedRules, second: byOwnRules });
+  await expectAtAll({ ...remembered, first: restarted, second: restarted });
 
   await upgrade(2);
   await expect.poll(async () => (await cluster.status(2)).feature_level, patiently).toBe(latestLevel);
-  await expectAtAll({ ...remembered, first: byReleasedRules, second: byOwnRules });
+  await expectAtAll({ ...remembered, first: restarted, second: restarted });
 });

@@ -4,16 +4,14 @@
  * build, set `TEST_PEER_CHECKOUT` to its directory. That checkout needs its `node_modules`.
  */
 
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { firstLevel, latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { commandTypes } from '../../../src/state/registry/command-table.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { projectDirectory } from '../../harness/python.ts';
-import { checkOut, commitOfLevelFourteen, latestReleasedLevel } from '../../harness/released-programs.ts';
+import { checkOutSources, latestRelease, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { isLongRun } from '../../long-run.ts';
 import { type Build, importBuild } from '../../state/registry/recorded-logs/build-machine.ts';
 import { leaveLargeRemains } from './same-results/large-remains.ts';
@@ -37,11 +35,9 @@ beforeAll(async () => {
     peer = await importBuild(resolve(peerCheckout));
     return undefined;
   }
-  const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
-  await checkOut(commitOfLevelFourteen, directory);
-  symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
+  const { directory, remove } = await checkOutSources(latestRelease);
   peer = await importBuild(directory);
-  return () => rmSync(directory, { recursive: true });
+  return remove;
 });
 
 test.each(levels.flatMap((level) => seeds.map((seed) => [level, seed])))(

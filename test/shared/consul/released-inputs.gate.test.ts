@@ -1,33 +1,27 @@
-/** The parsers of release 0.7.0 and of this build get the same random input. What the release accepts must mean the same now. */
+/** The parsers of the latest release and of this build get the same random input. What the release accepts must mean the same now. */
 
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import * as definitions from '../../../src/shared/consul/definitions.ts';
 import * as filters from '../../../src/shared/consul/filter.ts';
 import * as schemas from '../../../src/shared/replicated/checks/check-schemas.ts';
-import { projectDirectory } from '../../harness/python.ts';
-import { checkOut, commitOfLevelFourteen } from '../../harness/released-programs.ts';
+import { checkOutSources, latestRelease } from '../../harness/released-programs.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 
 const built = { ...definitions, ...filters, ...schemas };
 type Parsers = typeof built;
 
-const directory = mkdtempSync(join(tmpdir(), 'manifest-released-parsers-'));
 let released: Parsers;
 
 beforeAll(async () => {
-  await checkOut(commitOfLevelFourteen, directory);
-  symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
-  const files = ['consul/definitions.ts', 'consul/filter.ts', 'model/checks/check-schemas.ts'];
+  const { directory, remove } = await checkOutSources(latestRelease);
+  const files = ['consul/definitions.ts', 'consul/filter.ts', 'replicated/checks/check-schemas.ts'];
   released = Object.assign(
     {},
     ...(await Promise.all(files.map((file) => import(join(directory, 'src/shared', file))))),
   );
+  return remove;
 }, 120_000);
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 /** Compares the results of the inputs that the release accepts, and returns their number. */
 function compare<Input>(inputs: readonly Input[], read: (parsers: Parsers, input: Input) => unknown): number {

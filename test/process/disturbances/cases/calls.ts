@@ -109,32 +109,22 @@ async function readLinkOfDrained(
   return { ...traffic.count(), ...(isUnneeded && { callsAtDrained: drained.requestCount }) };
 }
 
-/**
- * Release 0.6.0 sends no link to a drained instance, and so it misses each result that only this instance has. A caller
- * cannot tell such a result from a page that all instances serve, because another instance can answer 200 for both.
- */
-const linksAtDrained: Case['conceded'] = { to: '0.6.0', measure: 'callsAtDrained' };
-
 export const callCases: readonly Case[] = [
   {
     title: 'a hanging instance still redirects',
-    lostBy: '0.7.0',
     run: repeating({ condition: 'hanging' }, () => readWithoutSlash),
   },
   { title: 'a hanging instance gets payments', run: repeating({ condition: 'hanging' }, () => pay) },
   {
     title: 'a broken instance still redirects',
-    lostBy: '0.7.0',
     run: repeating({ condition: 503 }, () => readWithoutSlash),
   },
   {
     title: 'a broken instance still returns a Location with 201, 202 or 303',
-    lostBy: '0.7.0',
     run: repeating({ condition: 503 }, oneOf(['/orders', '/jobs', '/login'].map((path) => following('POST', path)))),
   },
   {
     title: 'a broken instance still returns links',
-    lostBy: '0.7.0',
     run: repeating({ condition: 503 }, () => following('GET', '/catalog')),
   },
   { title: 'a broken instance gets payments', run: repeating({ condition: 503 }, () => pay) },
@@ -146,7 +136,6 @@ export const callCases: readonly Case[] = [
   },
   {
     title: 'two busy instances give 429 to one user',
-    // Release 0.6.0 loses this case only if the machine is fast enough to keep the instances busy.
     // A burst of 429 can pause a healthy instance for a moment, which costs a few of the 400 calls.
     noise: { failedCalls: 20 },
     run: withEachLibrary({ size: 2 }, async ({ trial, traffic }) => {
@@ -159,27 +148,22 @@ export const callCases: readonly Case[] = [
   },
   {
     title: 'a stored link names a drained instance',
-    conceded: linksAtDrained,
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'GET', '/catalog')),
   },
   {
     title: 'a returned 303 names a drained instance',
-    conceded: linksAtDrained,
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'POST', '/login')),
   },
   {
     title: 'a stored link names a drained instance that has begun to answer 503',
-    lostBy: '0.7.0',
     run: withEachLibrary({}, (scene) => readLinkOfDrained({ ...scene, drainedCondition: 503 }, 'GET', '/catalog')),
   },
   {
     title: 'only a drained instance knows a job, and the others call it pending',
-    lostBy: '0.6.0',
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'GET', '/progress-link')),
   },
   {
     title: 'only one instance has a result',
-    lostBy: '0.6.0',
     run: repeating(
       {},
       oneOf([
@@ -192,12 +176,10 @@ export const callCases: readonly Case[] = [
   },
   {
     title: 'only a drained instance has the result behind a link',
-    lostBy: '0.6.0',
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'GET', '/report-link')),
   },
   {
     title: 'only a drained instance has the result behind a 202',
-    lostBy: '0.6.0',
     run: withEachLibrary({}, (scene) => readLinkOfDrained(scene, 'POST', '/reports')),
   },
 ];

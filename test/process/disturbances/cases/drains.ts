@@ -101,7 +101,7 @@ async function drainBesideKilledServer(trial: Trial): Promise<CountsByVariant> {
 }
 
 export const drainCases: readonly Case[] = [
-  { title: 'a drain relies on recycled workers', lostBy: '0.7.0', run: drainBesideRecycledWorkers },
-  { title: 'a drain would rely on a killed worker', lostBy: '0.6.0', run: drainBesideKilledWorker },
+  { title: 'a drain relies on recycled workers', run: drainBesideRecycledWorkers },
+  { title: 'a drain would rely on a killed worker', run: drainBesideKilledWorker },
   { title: 'a drain would rely on a killed predecessor', run: drainBesideKilledServer },
 ];

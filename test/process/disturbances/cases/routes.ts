@@ -75,7 +75,6 @@ function afterDisturbance(disturb: (hosts: Hosts) => Promise<unknown>): Case['ru
 const cases: readonly Case[] = [
   {
     title: 'a tunnel is down for a moment, and the default route leads nowhere',
-    lostBy: '0.7.0',
     run: afterDisturbance(async ({ machine }) => {
       await addDefaultRoute(machine);
       // With this entry, packets to the gateway are lost without an error.
@@ -85,7 +84,6 @@ const cases: readonly Case[] = [
   },
   {
     title: 'a tunnel is down for a while, and the default route leads only to the registry',
-    lostBy: '0.7.0',
     run: afterDisturbance(async ({ registry, machine }) => {
       await addDefaultRoute(machine);
       await changeAddress(registry, 'add', gateway);
@@ -94,7 +92,6 @@ const cases: readonly Case[] = [
   },
   {
     title: 'a machine really gets a new address',
-    lostBy: '0.6.0',
     run: afterDisturbance(async ({ machine }) => {
       await changeAddress(machine, 'delete', machine.address);
       await changeAddress(machine, 'add', '10.0.0.21');

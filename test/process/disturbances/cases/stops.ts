@@ -63,7 +63,6 @@ async function stopOneOfTwo(trial: Trial, kind: ServerKind): Promise<Counts> {
 export const stopCases: readonly Case[] = [
   {
     title: 'a stop meets an endless feed that is older than the grace',
-    lostBy: '0.7.0',
     run: withEachServer(async (service) => {
       const feed = await openOldFeed(service);
       return { stopSeconds: await timeStop(service), hiddenCuts: await countHiddenCuts(feed) };
@@ -78,13 +77,12 @@ export const stopCases: readonly Case[] = [
   },
   {
     title: 'a stop meets a response that streams for longer than the grace',
-    lostBy: '0.6.0',
     run: withEachServer(async (service) => {
       await (await openResponse(service, '/logs/short')).body;
       return stopDuringAnswer(service, true);
     }),
   },
-  { title: 'a stop meets a young response that streams', lostBy: '0.6.0', run: withEachServer(stopDuringAnswer) },
+  { title: 'a stop meets a young response that streams', run: withEachServer(stopDuringAnswer) },
   {
     title: 'a stop meets reads and payments',
     run: (trial) => runVariants(allServers, (kind) => stopOneOfTwo(trial, kind)),

@@ -20,9 +20,8 @@ const systemctl = `#!${process.execPath}
 fetch(process.env.SYSTEMCTL_URL + process.argv.slice(2).join('/')).then(({ ok }) => process.exit(ok ? 0 : 1));
 `;
 
-/** @param program is that of another release */
-export async function startMember(program?: string): Promise<Cluster> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program });
+export async function startMember(): Promise<Cluster> {
+  const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
   onTestFinished(() => cluster.stop());
   return cluster;
 }

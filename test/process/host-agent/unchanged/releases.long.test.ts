@@ -1,4 +1,4 @@
-/** The defaults need no change of the members, and an agent without them must behave as the release before them did. */
+/** An agent without defaults must behave as that of the latest release. */
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -8,35 +8,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../../../scripts/bundle.ts';
 import { type HostedInstance, hostedPath } from '../../../../src/shared/model/nodes/hosted.ts';
 import { fastProgram } from '../../../harness/cluster.ts';
-import { buildRelease, commitOfLevelFourteen } from '../../../harness/released-programs.ts';
+import { buildRelease, latestRelease } from '../../../harness/released-programs.ts';
 import { call } from '../../../harness/rest.ts';
-import { expectSafeRestart, follow, installDefaults, startApplication, steps, untilPassing } from './guide.ts';
 import { LoopbackHost, startMember } from './hosts.ts';
-
-const releaseWithoutDefaults = () => buildRelease(commitOfLevelFourteen, bundle);
-
-test('the defaults work with a member of 0.7.0', async () => {
-  const application = await startApplication(await startMember(await releaseWithoutDefaults()));
-  const { hosts } = application;
-  const [first, second] = hosts;
-  const [whyCaller, , restart] = steps.slice(-3);
-  for (const host of hosts) installDefaults(host);
-  await Promise.all(hosts.map((host) => host.restart('chora-manifest-agent')));
-  await expectSafeRestart(application, () => follow(first, restart));
-
-  const drain = (flags: string) => first.shell(restart?.line.replace(/--wait.*/, flags) ?? '');
-  expect(await drain('')).toMatchObject({ code: 0 });
-  await first.restart('rate');
-  expect(await second.passing('rate')).toHaveLength(1);
-  expect(await drain('--undo')).toMatchObject({ code: 0 });
-  await untilPassing(second, 2);
-
-  await Promise.all(hosts.map((host) => host.stop('rate', 'SIGKILL')));
-  await untilPassing(second, 0);
-  // The member words the summary, and 0.7.0 has its sentences in another order than the guide.
-  const { output } = await first.shell(whyCaller?.line ?? 'false');
-  expect(output).toContain('Its dependency rate is down.');
-});
 
 const services = [
   { Name: 'plain' },
@@ -70,8 +44,8 @@ async function registrationsOf(program: string): Promise<string[]> {
   return [...sent].sort();
 }
 
-test('an agent without defaults sends the registrations of 0.7.0', async () => {
-  const released = await registrationsOf(await releaseWithoutDefaults());
+test('an agent without defaults sends the registrations of the latest release', async () => {
+  const released = await registrationsOf(await buildRelease(latestRelease, bundle));
   expect(released.length).toBeGreaterThan(services.length);
   expect(await registrationsOf(fastProgram())).toEqual(released);
 });

@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
-import { ManifestGrpcClient } from 'chora-manifest';
+import { ManifestClient as MainClient } from 'chora-manifest';
 import {
   type ByNameOptions,
   type ClientSettings,
@@ -148,7 +148,7 @@ export async function drain(name: string, id: string): Promise<ErrorCode | reado
   }
 }
 
-export async function listWithFirstClient(): Promise<readonly InstanceRecord[]> {
-  using first = new ManifestGrpcClient({ endpoints: ['node-1:8502'], authToken: null });
-  return (await first.getInstances('db', {})).value;
+export async function listWithMainPackage(): Promise<readonly InstanceRecord[]> {
+  const main = new MainClient('node-1:8502');
+  return main.getInstances('db').finally(() => main.close());
 }

@@ -1,10 +1,10 @@
 /** `npm run tool -- record-logs` records each scenario that has no recording yet, with the released build that it names. */
 
-import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { projectDirectory } from '../../../../harness/python.ts';
-import { checkOut } from '../../../../harness/released-programs.ts';
+import { checkOutSources } from '../../../../harness/released-programs.ts';
 import { type Build, importBuild } from '../build-machine.ts';
 import { listRecordings, writeRecording } from '../recording.ts';
 import { Recorder } from './recorder.ts';
@@ -28,11 +28,9 @@ const missing = Object.entries(scenarios).filter(([name]) => !recorded.includes(
 if (missing.length === 0) console.log('Each scenario has its recording.');
 
 for (const [name, { commit, level, limits = {}, play }] of missing) {
-  const checkout = mkdtempSync(join(tmpdir(), 'manifest-recording-'));
+  const { directory, remove } = await checkOutSources(commit);
   try {
-    await checkOut(commit, checkout);
-    symlinkSync(join(projectDirectory, 'node_modules'), join(checkout, 'node_modules'));
-    const recorder = new Recorder(own, await importRelease(checkout), limits);
+    const recorder = new Recorder(own, await importRelease(directory), limits);
     play(recorder);
     recorder.compareSnapshots();
     writeRecording(name, { commit, level, limits, steps: recorder.steps });
@@ -43,6 +41,6 @@ for (const [name, { commit, level, limits = {}, play }] of missing) {
     console.error(`This build computes something else. Compare ${prefix}.own with ${prefix}.released.`);
     process.exitCode = 1;
   } finally {
-    rmSync(checkout, { recursive: true });
+    remove();
   }
 }
