@@ -149,6 +149,11 @@ export const levelFor = {
   sessionReserves: 15,
   /** The roster of a service that has lost its last instance stores the dependencies of that instance. */
   lostDependencies: 15,
+
+  /** The id that has registered last is the newest one of its process, so the id of a rollback gets traffic. */
+  rollbacks: 16,
+  /** The proof of a boot counts no time in which the host agent was silent. */
+  observedBoots: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -119,7 +119,8 @@ export class LocalInstances {
     if (refusal) return refusal;
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
-    if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
+    if (before && registration.permanent && isSame(registration, before))
+      return this.#registerUnchanged(this.drains.registeredAgain(before));
     if (preview) this.#host.removePreview(preview);
     else if (!before && this.#hasRemainsOfPreview(registration)) this.#tombstones.clear(name, id);
     return this.#beginLease(command, before, earlier);

@@ -11,7 +11,7 @@ import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { minimumIn, minUpOf } from './min-up.ts';
 import { findRepeatedProcesses } from './processes.ts';
-import { type Server, serversOf, workersOf } from './servers.ts';
+import { type Server, serversOf, workersOfAll } from './servers.ts';
 
 /** A header without `consul_name` counts as spelled like its native name. */
 export type SpelledHeader = InstanceHeader & Pick<InstanceRecord, 'consul_name'>;
@@ -127,10 +127,7 @@ export function shortfallOf(
   const drained = new Set(ids);
   const local = instances.filter(isLocal);
   const named = local.filter((each) => drained.has(registrationOf(each).id));
-  const guarded = [
-    ...named,
-    ...(unit !== 'registrations' ? named.flatMap((each) => workersOf(each, local)) : []),
-  ].filter(isGuarded);
+  const guarded = [...named, ...(unit !== 'registrations' ? workersOfAll(named, local) : [])].filter(isGuarded);
   for (const spelling of [...new Set(guarded.map(({ consul_name }) => consul_name))].sort()) {
     const alike = guarded.filter(({ consul_name }) => consul_name === spelling);
     for (const environment of [...new Set(alike.map(environmentOf))].sort()) {
@@ -175,7 +172,8 @@ export function countOf(
     unit !== 'registrations' ? serversOf(local) : local.map((each) => ({ instances: [each] }));
   const repeated = unit === 'processes' || unit === 'ids' ? findRepeatedProcesses(local) : [];
   const ofProcesses = repeated.map((process) => process.map((each) => registrationOf(each).id));
-  const leaving = unit === 'ids' ? [] : ofProcesses.filter((each) => each.some((id) => ids.includes(id)));
+  const given = new Set(ids);
+  const leaving = unit === 'ids' ? [] : ofProcesses.filter((each) => each.some((id) => given.has(id)));
   const drained = new Set([...ids, ...leaving.flat()]);
   const leaves = (server: Unit): boolean => server.instances.some((each) => drained.has(registrationOf(each).id));
   const others = onePerProcess(all.filter((server) => !leaves(server)).flatMap(judged), ofProcesses);

@@ -46,6 +46,14 @@ export function workersOf<Each extends Listed>(own: Listed | Located, listed: re
   return server === undefined ? [] : listed.filter((each) => serverOf(each) === server);
 }
 
+/** Works like `workersOf` for each of `own`, in that order, but reads the list once and returns each worker once. */
+export function workersOfAll<Each extends Listed>(own: readonly Listed[], listed: readonly Each[]): Each[] {
+  const workers = new Map(own.map((each): [string | undefined, Each[]] => [serverOf(each), []]));
+  workers.delete(undefined);
+  if (workers.size > 0) for (const each of listed) workers.get(serverOf(each))?.push(each);
+  return [...workers.values()].flat();
+}
+
 /** Returns the instances that are not workers of the server of `own`. */
 export function apartFrom<Each extends Listed>(own: Listed | Located, listed: readonly Each[]): readonly Each[] {
   const server = serverOf(own);

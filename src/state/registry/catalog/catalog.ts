@@ -415,7 +415,7 @@ export class Catalog {
       previous.registration === next.registration ? before.registration : packFor(service, next),
     );
     const after = this.#rows.at(slot);
-    service.replace(before, after);
+    service.replace(before, after, slot);
     this.checked.replace(before, after);
     this.restarting.remove(before);
     this.restarting.add(after);

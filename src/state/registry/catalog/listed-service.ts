@@ -1,6 +1,5 @@
 import { type LazyList, mapped } from '../../../shared/base/lazy-list.ts';
 import { canHaveSpellings } from '../../../shared/replicated/consul/spellings.ts';
-import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
 import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
@@ -12,11 +11,14 @@ import type {
 import { assumedEnvironment, type Environment, type Status } from '../../../shared/replicated/records.ts';
 import type { Dependents } from './dependents.ts';
 import { IdOrder } from './id-order.ts';
+import { LazyIndexes, minRowsToKeepIndexes } from './lazy-indexes.ts';
+import { Minimums } from './minimums.ts';
 import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row, RowReader } from './rows.ts';
 import { healthOf, makeNode, numbersOf, sizeOf } from './service-counts.ts';
+import type { Sites } from './sites.ts';
 import { newestFirst } from './sorted-versions.ts';
 import type { StatusRun } from './status-runs.ts';
 import { ValueCounts } from './value-counts.ts';
@@ -36,9 +38,6 @@ const maxDependencies = 1_000;
 
 /** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
 const maxCopiedRows = 2_000;
-
-/** A smaller service counts its spellings again for each reader, which saves the memory. */
-const minRowsToKeepSpellings = 8;
 
 /** What all services of a catalog share. */
 export interface CatalogParts {
@@ -65,8 +64,7 @@ export class ListedService implements Peers {
   readonly #counts: Record<Status, number> = { up: 0, unknown: 0, unhealthy: 0 };
   #draining = 0;
   #candidates = 0;
-  /** The number of profiles that declare a minimum. */
-  #minimums = 0;
+  readonly #minimums = new Minimums();
   readonly #profiles = new Map<string, ProfileUse>();
   #latest: ProfileUse | undefined;
   readonly #dependencies = new ValueCounts();
@@ -80,8 +78,7 @@ export class ListedService implements Peers {
   readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
   #furtherEnvironments = 0;
   readonly #tags = new ValueCounts();
-  /** The first reader counts the spellings, so that a start need not. Each change then updates the counts. */
-  #spellings: ValueCounts | undefined;
+  readonly #indexes: LazyIndexes;
   readonly #parts: CatalogParts;
   /** The time of the last change, by the leader's wall clock; `null` until this process has applied a change. */
   #changedMs: number | null = null;
@@ -95,6 +92,7 @@ export class ListedService implements Peers {
     this.name = name;
     this.#parts = parts;
     this.#ids = new IdOrder(parts.rows);
+    this.#indexes = new LazyIndexes(parts.rows, this.#ids.slots);
   }
 
   get size(): number {
@@ -121,7 +119,20 @@ export class ListedService implements Peers {
   }
 
   get declaresMinimum(): boolean {
-    return this.#minimums > 0;
+    return !this.#minimums.isEmpty;
+  }
+
+  greatestMinimumIn(environment: Environment): number {
+    return this.#minimums.greatestIn(environment);
+  }
+
+  get isLarge(): boolean {
+    return this.size >= minRowsToKeepIndexes;
+  }
+
+  /** Read the result before the service changes. */
+  sites(): Sites {
+    return this.#indexes.sites();
   }
 
   hasTag(tag: string): boolean {
@@ -131,15 +142,8 @@ export class ListedService implements Peers {
   /** Returns the spellings of the instances in no particular order, or `undefined` if all have the same one. */
   clashingSpellings(): readonly string[] | undefined {
     if (this.size < 2 || !canHaveSpellings(this.name)) return undefined;
-    const counts = this.#spellings ?? new ValueCounts();
-    if (!this.#spellings) for (const row of this.headers()) counts.change([this.#spellingOf(row)], 1);
-    if (this.size >= minRowsToKeepSpellings) this.#spellings = counts;
-    const spellings = [...counts.all()];
+    const spellings = this.#indexes.spellings();
     return spellings.length > 1 ? spellings : undefined;
-  }
-
-  #spellingOf({ registration }: Row): string {
-    return registration.consulName ?? this.name;
   }
 
   /** Returns the number of instances in each status, for one environment. */
@@ -224,6 +228,7 @@ export class ListedService implements Peers {
     this.#revision = Math.max(this.#revision, row.revision);
     this.#count(row, 1);
     this.#draining += drained(row);
+    this.#indexes.add(row, slot);
   }
 
   /** Lists a row with the profile of an earlier row. `countAlike` must follow before anybody reads this service. */
@@ -243,7 +248,8 @@ export class ListedService implements Peers {
     (this.#profiles.get(text) as ProfileUse).rows += up + unknown;
   }
 
-  replace(before: Row, after: Row): void {
+  replace(before: Row, after: Row, slot: number): void {
+    this.#indexes.replace(before, after, slot);
     this.#revision = Math.max(this.#revision, after.revision);
     const draining = drained(after) - drained(before);
     this.#draining += draining;
@@ -282,11 +288,11 @@ export class ListedService implements Peers {
     this.#ids.remove(row.registration.id, slot);
     this.#count(row, -1);
     this.#draining -= drained(row);
+    this.#indexes.remove(row, slot);
   }
 
   #count(row: Row, change: 1 | -1): void {
     this.#countStatus(row, change);
-    this.#spellings?.change([this.#spellingOf(row)], change);
     const { profile, end } = row.registration;
     if (profile.candidate) this.#candidates += change;
     this.#countValues(this.#versions, [profile.version], change);
@@ -305,7 +311,7 @@ export class ListedService implements Peers {
   #countProfile(profile: Profile, change: 1 | -1): void {
     const { metadata } = profile;
     this.#countValues(this.#interfaces, interfaceTypesOf(profile), change);
-    if (minUpOf(metadata)) this.#minimums += change;
+    this.#minimums.change(metadata, change);
     this.#countDependencies(profile, change);
     if (metadata.owner !== undefined) this.#countValues(this.#owners, [metadata.owner], change);
     if (metadata.region !== undefined) this.#countValues(this.#regions, [metadata.region], change);

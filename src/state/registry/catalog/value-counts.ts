@@ -38,6 +38,10 @@ export class ValueCounts {
     return this.#isOutdated;
   }
 
+  get isEmpty(): boolean {
+    return !this.#counts?.size;
+  }
+
   countOf(value: string): number {
     return this.#counts?.get(value) ?? 0;
   }

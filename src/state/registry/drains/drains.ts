@@ -1,7 +1,7 @@
 import { crossingOf, isWithin } from '../../../shared/replicated/access/environments.ts';
 import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
-import { countOf, type Shortfall, type SpelledHeader } from '../../../shared/replicated/drains/guard.ts';
+import { countOf, environmentOf, type Shortfall, type SpelledHeader } from '../../../shared/replicated/drains/guard.ts';
 import { isLaterStep } from '../../../shared/replicated/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
 import type {
@@ -21,14 +21,13 @@ import { unitAt } from '../legacy/older-drains.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
 import { shortfallOfDepartures } from './departures.ts';
 import { hasDrainFromNode } from './hosted-drains.ts';
-import type { InstanceDrains, Restarting, Via } from './instance-drains.ts';
+import type { InstanceDrains, Via } from './instance-drains.ts';
+import type { Restarting } from './related-instances.ts';
 import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
+import { sampleAround } from './spare-instances.ts';
 import { heldBy, type Now, shortfallFor } from './turns.ts';
 
-type Stored = Pick<
-  InstanceDrains,
-  'restartingOf' | 'departuresFrom' | 'idsOfServer' | 'idsOfMaintenance' | 'idsOfPlainDrain'
->;
+type Stored = Pick<InstanceDrains, 'related' | 'departuresFrom'>;
 
 /** The services that the caller may change, each with the environments to which the caller is limited. */
 type Limits = ReadonlyMap<string, readonly string[] | undefined>;
@@ -67,8 +66,10 @@ export class Drains {
 
   #idsReachedBy({ name, id, draining, holder, restart }: SetMaintenanceCommand): string[] {
     if (draining === undefined) return [id];
-    if (holder) return this.#stored.idsOfMaintenance(name, id);
-    return restart ? this.#stored.idsOfServer(name, id) : this.#stored.idsOfPlainDrain(name, id, draining);
+    if (holder) return this.#stored.related.idsOfMaintenance(name, id);
+    return restart
+      ? this.#stored.related.idsOfServer(name, id)
+      : this.#stored.related.idsOfPlainDrain(name, id, draining);
   }
 
   /** Gives the drain of a command to all workers of a server. Only the named instance gets the weight. */
@@ -89,7 +90,7 @@ export class Drains {
   /** Returns the result of a restart's command if a run or a successor decides it. */
   #ofRun(command: SetMaintenanceCommand): CommandResult | null {
     const { name, id, run, within } = command;
-    const restarting = this.#stored.restartingOf(name);
+    const restarting = this.#stored.related.restartingOf(name);
     const named = restarting.find((each) => each.id === id);
     const moved = begins(command) ? undefined : restarting.find(({ settings }) => settings.run?.id === run?.id);
     const subject = named ?? moved;
@@ -102,7 +103,7 @@ export class Drains {
     const held = subject.settings.run;
     if (held && isRival(held, command, this.#position))
       return refusalFor(heldBy(held, subject, this.#instancesOf(name), this.#position));
-    const ids = this.#stored.idsOfServer(name, subject.id);
+    const ids = this.#stored.related.idsOfServer(name, subject.id);
     const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
     return this.#writeAll({ ...command, id: subject.id }, ids, reasonFor(command, shortfall));
@@ -117,9 +118,12 @@ export class Drains {
     return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
   }
 
-  /** Without the capability `spellings`, the guard does not learn the spellings, and so counts all instances together. */
   #instancesOf(name: string): SpelledHeader[] {
-    const rows = instancesOfService(this.#catalog, name);
+    return this.#withSpellings(instancesOfService(this.#catalog, name));
+  }
+
+  /** Without the capability `spellings`, the guard does not learn the spellings, and so counts all instances together. */
+  #withSpellings(rows: Row[]): SpelledHeader[] {
     if (!this.#position.has.spellings) return rows;
     return rows.map((row) => {
       const consul_name = row.registration.consulName;
@@ -128,7 +132,21 @@ export class Drains {
   }
 
   #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {
+    if (this.#hasEvidentRoom(guard, name, ids)) return null;
     return shortfallFor(guard, this.#instancesOf(name), ids, this.#position);
+  }
+
+  /** Returns true only for a drain that the count of all instances would accept too. */
+  #hasEvidentRoom(guard: DrainGuard, name: string, ids: readonly string[]): boolean {
+    const service = this.#catalog.service(name);
+    if (!service) return true;
+    const leaving = ids.flatMap((id) => service.headerOf(id) ?? []);
+    const declared = [...new Set(leaving.map(environmentOf))].map((each) => service.greatestMinimumIn(each));
+    const min_up = Math.max(guard.min_up ?? 0, ...declared);
+    if (min_up === 0) return true;
+    if (!service.isLarge || service.clashingSpellings()) return false;
+    const sample = this.#withSpellings(sampleAround(service, leaving, min_up));
+    return shortfallFor({ ...guard, min_up }, sample, ids, this.#position) === null;
   }
 
   /** This does not pause, so that no reader sees a node of which only a part drains. */
@@ -237,7 +255,7 @@ export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgen
 
 function groupIds(instances: readonly Registration[]): Map<string, string[]> {
   const idsByService = new Map<string, string[]>();
-  for (const { name, id } of instances) idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
+  for (const { name, id } of instances) if (!idsByService.get(name)?.push(id)) idsByService.set(name, [id]);
   return idsByService;
 }
 

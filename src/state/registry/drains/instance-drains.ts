@@ -1,10 +1,8 @@
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
-import { hasPeerAtAddress, siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
-import { processOf } from '../../../shared/replicated/drains/processes.ts';
 import { isLaterStep, type StoredRun } from '../../../shared/replicated/drains/runs.ts';
-import { apartFrom, serverOf, workersOf } from '../../../shared/replicated/drains/servers.ts';
+import { serverOf } from '../../../shared/replicated/drains/servers.ts';
 import type {
   CommandRefusal,
   CommandResult,
@@ -12,15 +10,9 @@ import type {
   SetMaintenanceCommand,
   Tombstone,
 } from '../../../shared/replicated/machine.ts';
-import {
-  holdersOf,
-  inService,
-  type StoredMaintenance,
-  storedMaintenance,
-} from '../../../shared/replicated/maintenance.ts';
+import { holdersOf, inService, storedMaintenance } from '../../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
@@ -28,32 +20,21 @@ import type { Departure } from './departures.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
 import {
-  afterSharedMaintenance,
+  afterRollback,
+  describeStaying,
   drainForNewId,
-  findOtherIds,
   hasJoinedRun,
-  isEarlierId,
   isHeldBy,
   isNamed,
-  isOlder,
-  isSetAside,
-  resumesMaintenance,
   withoutCopiedDrains,
   withoutSharedMaintenance,
   withSharedMaintenance,
 } from './process-drains.ts';
-import { protectedRemainsOf, shortHashOf, siteHashOf, withRemains } from './removed-drains.ts';
+import type { ProcessIds } from './process-ids.ts';
+import { RelatedInstances, type Restarting } from './related-instances.ts';
+import { protectedRemainsOf, shortHashOf, withRemains } from './removed-drains.ts';
 import { cancelled, isOfSameServer, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
-
-/** A listed or removed instance whose drain a run holds. */
-export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata'> {
-  readonly leaseId: number;
-  readonly settings: StoredMaintenance;
-  readonly place?: string | undefined;
-  /** This time of the leader's wall clock is absent while the instance is listed. */
-  readonly removedAtMs?: number;
-}
 
 /** How a command reaches an instance that it does not name. */
 export type Via = 'node' | 'server';
@@ -65,6 +46,7 @@ type Replace = (previous: Instance, instance: Instance) => void;
 
 /** Stores the drains and the weights of listed and removed instances. This class has no state of its own. */
 export class InstanceDrains {
+  readonly related: RelatedInstances;
   readonly #host: Host;
   readonly #catalog: Catalog;
   readonly #tombstones: Tombstones;
@@ -75,13 +57,14 @@ export class InstanceDrains {
     this.#catalog = catalog;
     this.#tombstones = tombstones;
     this.#replace = replace;
+    this.related = new RelatedInstances(host, catalog, tombstones);
   }
 
   /** The caller has asked the guard. */
   set(command: SetMaintenanceCommand, via?: Via): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return this.#setOfRemoved(command);
-    const isOtherId = via === 'server' && this.#processOf(previous.registration) !== undefined;
+    const isOtherId = via === 'server' && this.related.processOf(previous.registration) !== undefined;
     if (isOtherId && command.holder) return this.#shareMaintenance(previous, command.draining === true);
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
     const scope = via === 'node' ? 'node' : isApart || isOtherId ? 'hosted' : 'instance';
@@ -114,112 +97,56 @@ export class InstanceDrains {
   /** Releases the other ids if the maintenance that `former` had is over. */
   #reviewSharedMaintenance(former: Instance): void {
     if (!isInMaintenance(former)) return;
-    for (const each of this.#otherIdsOf(former.registration)) this.#shareMaintenance(each, false);
+    const ids = this.related.idsOfProcess(former.registration);
+    // A newer maintenance holds every id that this one has held. Older levels still review all ids.
+    if (this.#host.has.rollbacks && ids.hasNewerThan(former, 'inMaintenance')) return;
+    const sharing = ids.others().filter((each) => isHeldBy(each, 'other-id'));
+    const [first] = sharing;
+    if (!first) return;
+    const listed = this.related.idsOfProcess(first.registration);
+    const newest = listed.newestOf([first, ...listed.others('inMaintenance')].filter(isInMaintenance));
+    for (const each of sharing)
+      if (!listed.isOlder(each, newest)) this.#store(each, withoutSharedMaintenance(each.maintenance));
   }
 
   #shareMaintenance(previous: Instance, begins: boolean): CommandResult {
     const stored = begins
       ? withSharedMaintenance(previous.maintenance, this.#host.wallMs)
-      : afterSharedMaintenance(previous, this.#otherIdsOf(previous.registration));
+      : this.#afterSharedMaintenance(previous);
     const isChanged = stored !== previous.maintenance;
     if (isChanged) this.#store(previous, stored);
     const { draining, weight } = stored ?? inService;
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
   }
 
+  /** Returns the settings of an id after the end of a maintenance of its process. They stay if a newer id is still in one. */
+  #afterSharedMaintenance(instance: Instance): Instance['maintenance'] {
+    const { registration, maintenance } = instance;
+    if (!isHeldBy(instance, 'other-id')) return maintenance;
+    const lasts = this.related.idsOfProcess(registration).hasNewerThan(instance, 'inMaintenance');
+    return lasts ? maintenance : withoutSharedMaintenance(maintenance);
+  }
+
   /** The run remembers a shared address, because the other instances may be gone at the moment when one registers again. */
   #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.sharesAddress) return stored;
-    const site = siteOfHeader(instance);
-    const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.headers() ?? [])];
-    const atSite = listed.filter((each) => siteOfHeader(each) === site).map(instanceOf);
-    const ofProcess = this.#host.has.processes ? findOtherIds(this.#catalog, instance.registration) : [];
-    const apart = atSite.filter(({ leaseId }) => !ofProcess.some((each) => each.leaseId === leaseId));
-    const others = this.#isWorker(instance.registration) ? apartFrom(instance, atSite) : apart;
-    return hasPeerAtAddress(instance, others) ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
+    return this.related.hasPeerAtAddress(instance)
+      ? { ...stored, run: { ...stored.run, sharesAddress: true } }
+      : stored;
   }
 
   /** The run remembers its server, because a tombstone does not. */
   #withServer({ registration }: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.server) return stored;
-    const server = this.#isWorker(registration) ? serverOf(registration) : this.#processOf(registration);
+    const server = this.related.isWorker(registration) ? serverOf(registration) : this.related.processOf(registration);
     return server ? { ...stored, run: { ...stored.run, server: shortHashOf(server) } } : stored;
-  }
-
-  /** A source and a host agent decide about the drains of their instances one by one. */
-  #isWorker(registration: Registration): boolean {
-    if (!this.#host.has.servers || registration.source || registration.compat?.consul.hosted) return false;
-    return serverOf(registration) !== undefined;
-  }
-
-  #processOf(registration: Registration): string | undefined {
-    return this.#host.has.processes ? processOf(registration) : undefined;
-  }
-
-  /** Omits the ids that a successor has replaced. */
-  #otherIdsOf(own: Registration): Instance[] {
-    const ids = this.#host.has.processes ? findOtherIds(this.#catalog, own) : [];
-    return ids.filter((each) => !isHeldBy(each, 'successor'));
   }
 
   /** The only id of a process can share its drain too, with an id that registers later. */
   #sharesDrain(instance: Instance): boolean {
     const own = instance.registration;
-    if (this.#isWorker(own)) return true;
-    return this.#processOf(own) !== undefined && !isEarlierId(instance, this.#otherIdsOf(own));
-  }
-
-  /** Returns the listed instances that share the drain of `own`. An instance has either other workers or other ids. */
-  #beside(own: Registration): Instance[] {
-    return [...this.#workersBeside(own), ...this.#otherIdsOf(own)];
-  }
-
-  /** Returns the listed workers of the same server, without the id of `own`. */
-  #workersBeside(own: Registration): Instance[] {
-    if (!this.#isWorker(own)) return [];
-    return workersOf(own, [...(this.#catalog.service(own.name)?.headers() ?? [])])
-      .map(instanceOf)
-      .filter(({ registration }) => registration.id !== own.id && this.#isWorker(registration));
-  }
-
-  /**
-   * Returns `id`, and the ids that share its drain: the other workers of its server or the other ids of its process, also
-   * those that have left during a restart. A leader comes last, so that no worker is elected just before its own drain.
-   */
-  idsOfServer(name: string, id: string): string[] {
-    const listed = this.#catalog.find(name, id);
-    if (listed && this.#processOf(listed.registration) && resumesMaintenance(listed)) return [id];
-    const run = listed ? listed.maintenance?.run : this.#tombstones.find(name, id)?.drain?.settings.run;
-    const ofRun = run?.server
-      ? this.restartingOf(name).filter(({ settings }) => isOfSameServer(run, settings.run))
-      : [];
-    const workers = listed ? this.#beside(listed.registration).map(({ registration }) => registration) : [];
-    const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
-    return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
-  }
-
-  /**
-   * Returns the ids that a maintenance of `id` reaches. It spares the newer ids of a process, because a program may begin
-   * its maintenance after its successor has registered.
-   */
-  idsOfMaintenance(name: string, id: string): string[] {
-    const named = this.#catalog.find(name, id);
-    const newer = named ? this.#otherIdsOf(named.registration).filter((each) => isOlder(named, each)) : [];
-    const spared = new Set(newer.map(({ registration }) => registration.id));
-    return this.idsOfServer(name, id).filter((each) => !spared.has(each));
-  }
-
-  /**
-   * Returns the ids that an operator's drain of `id` reaches, or its undo. The drain of an earlier id is a way to get rid of
-   * that id, so it spares the running process, and outlasts the drains of that process.
-   */
-  idsOfPlainDrain(name: string, id: string, begins: boolean): string[] {
-    const named = this.#catalog.find(name, id);
-    if (!named) return this.idsOfServer(name, id);
-    const others = this.#otherIdsOf(named.registration);
-    if (begins && isEarlierId(named, others)) return [id];
-    const setAside = others.filter((each) => isSetAside(each, named, [named, ...others]));
-    return this.idsOfServer(name, id).filter((each) => !setAside.some(({ registration }) => registration.id === each));
+    if (this.related.isWorker(own)) return true;
+    return this.related.processOf(own) !== undefined && !this.related.idsOfProcess(own).hasNewerThan(instance);
   }
 
   #after(
@@ -274,20 +201,6 @@ export class InstanceDrains {
     return { type: 'maintenance', revision: this.#host.revision, ...inService, draining: draining === true };
   }
 
-  /** Returns the instances of a service whose drain a run holds, with the newest first. */
-  restartingOf(name: string): Restarting[] {
-    const found: Restarting[] = [];
-    for (const id of this.#catalog.restarting.idsOf(name)) {
-      const instance = this.#catalog.find(name, id);
-      if (!instance?.maintenance) continue;
-      const { registration, leaseId, maintenance: settings } = instance;
-      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: siteHashOf(registration) });
-    }
-    for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
-      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
-    return found.sort((a, b) => b.leaseId - a.leaseId);
-  }
-
   /** Returns the recent removals from a node, with the newest first. */
   departuresFrom(node: string): Departure[] {
     const name = node.toLowerCase();
@@ -315,8 +228,10 @@ export class InstanceDrains {
     const listed = registration.compat
       ? maintenanceAfterRegistration(registration, before, this.#catalog, this.#tombstones, this.#host)
       : before?.maintenance;
-    if (before && !holdersOf(listed).includes('successor'))
-      return this.#changesProcess(before, registration) ? this.#regroup(before, registration, listed) : listed;
+    if (before && !holdersOf(listed).includes('successor')) {
+      if (this.#changesProcess(before, registration)) return this.#regroup(before, registration, listed);
+      return listed?.draining ? this.#asRunningId({ ...before, maintenance: listed }) : listed;
+    }
     const tombstone = this.#tombstones.find(registration.name, registration.id);
     const own = before
       ? without(listed, 'successor')
@@ -324,36 +239,59 @@ export class InstanceDrains {
     const workers = this.#workersToFollow(registration, own);
     if (workers.length > 0) return this.#asWorker(registration, own, workers);
     const joined = this.#asIdOfProcess(registration, own);
-    const predecessors = holdersOf(joined).includes('restart') ? [] : this.#restartingAt(registration);
+    const predecessors = holdersOf(joined).includes('restart') ? [] : this.related.restartingAt(registration);
     for (const each of predecessors) this.#retire(each);
     return predecessors.length > 0 ? withDrain(own, drainAfterRemoval(predecessors[0]?.settings)) : joined;
+  }
+
+  /** Works like `takeFor` for a registration that changes nothing, and returns the listed instance. */
+  registeredAgain(before: Instance): Instance {
+    if (!before.maintenance?.draining || isHeldBy(before, 'successor')) return before;
+    const stored = this.#asRunningId(before);
+    return stored === before.maintenance ? before : this.#store(before, stored);
+  }
+
+  /** An earlier id that registers again belongs to the running process, so the drains of the newer ids no longer cover it. */
+  #asRunningId(instance: Instance): Instance['maintenance'] {
+    const ids = this.related.idsOfProcess(instance.registration);
+    if (!ids.followsRollbacks || !ids.hasNewerThan(instance)) return instance.maintenance;
+    const stored = afterRollback(instance, ids);
+    if (!stored?.draining) this.#returnToUse(ids);
+    return stored;
+  }
+
+  /** The process is back in use, so a plain drain now stands only for the earlier ids. */
+  #returnToUse(ids: ProcessIds): void {
+    for (const each of ids.others('namedOrRestarting').filter(isNamed)) this.#setNamed(each, undefined);
   }
 
   /** Whether a listed id moves to another process, as when it adds a check. That matters only if there is any drain. */
   #changesProcess(before: Instance, registration: Registration): boolean {
     if (!registration.compat || !this.#catalog.service(registration.name)?.draining) return false;
-    return this.#processOf(before.registration) !== this.#processOf(registration);
+    return this.related.processOf(before.registration) !== this.related.processOf(registration);
   }
 
   /** Ends the drains that an id and its former process have copied from each other, and gives it that of its new process. */
   #regroup(before: Instance, registration: Registration, listed: Instance['maintenance']): Instance['maintenance'] {
-    const former = this.#otherIdsOf(before.registration);
+    const formerIds = this.related.idsOfProcess(before.registration);
+    const [former, staying] = [formerIds.others(), describeStaying(formerIds)];
     for (const each of former) {
-      const stored = withoutCopiedDrains(each, [before], former);
+      const stored = withoutCopiedDrains(each, [before], staying);
       if (stored !== each.maintenance) this.#store(each, stored);
     }
-    const kept = withoutCopiedDrains({ ...before, maintenance: listed }, former, this.#otherIdsOf(registration));
+    const joined = describeStaying(this.related.idsOfProcess(registration));
+    const kept = withoutCopiedDrains({ ...before, maintenance: listed }, former, joined);
     const own = hasJoinedRun(before, former) ? without(kept, 'restart') : kept;
     return own?.draining ? own : this.#asIdOfProcess(registration, own);
   }
 
-  /** A new id of a restarting process drains too. This searches the service only if there is any drain. */
+  /** A new id of a restarting process drains too. This searches the process only if it has a drain that can pass on. */
   #asIdOfProcess(registration: Registration, own: Instance['maintenance']): Instance['maintenance'] {
     if (!registration.compat || !this.#catalog.service(registration.name)?.draining) return own;
-    const others = this.#otherIdsOf(registration);
-    const drain = drainForNewId(registration, own, others);
-    // The process is back in use, so a plain drain now stands only for the earlier ids.
-    if (!drain?.draining && !own?.draining) for (const each of others.filter(isNamed)) this.#setNamed(each, undefined);
+    const ids = this.related.idsOfProcess(registration);
+    if (!ids.group?.countOf('namedOrRestarting')) return own;
+    const drain = drainForNewId(registration, own, ids.others());
+    if (!drain?.draining && !own?.draining) this.#returnToUse(ids);
     if (drain?.run) this.#forgetRemoved(registration.name, drain.run);
     return withDrain(own, drain && { ...drain, run: drain.run ?? own?.run });
   }
@@ -361,9 +299,12 @@ export class InstanceDrains {
   /** Returns the workers whose drain a new worker must follow. It searches the service only if there is any drain. */
   #workersToFollow(registration: Registration, own: Instance['maintenance']): Instance[] {
     const { name } = registration;
-    if (!this.#isWorker(registration)) return [];
-    if (!own?.draining && !this.#catalog.service(name)?.draining && this.restartingOf(name).length === 0) return [];
-    return this.#workersBeside(registration).filter(({ maintenance }) => !holdersOf(maintenance).includes('successor'));
+    if (!this.related.isWorker(registration)) return [];
+    if (!own?.draining && !this.#catalog.service(name)?.draining && this.related.restartingOf(name).length === 0)
+      return [];
+    return this.related
+      .workersBeside(registration)
+      .filter(({ maintenance }) => !holdersOf(maintenance).includes('successor'));
   }
 
   /** A worker that joins a listed server drains exactly if that server does. */
@@ -380,21 +321,8 @@ export class InstanceDrains {
 
   /** The listed instances of a server keep its run, so the instances that have left need not. */
   #forgetRemoved(name: string, run: StoredRun | undefined): void {
-    for (const each of this.restartingOf(name))
+    for (const each of this.related.restartingOf(name))
       if (each.removedAtMs !== undefined && isOfSameServer(run, each.settings.run)) this.#retire(each);
-  }
-
-  /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
-  #restartingAt(registration: Registration): Restarting[] {
-    const restarting = this.restartingOf(registration.name);
-    const place = restarting.length > 0 ? siteHashOf(registration) : undefined;
-    const newest = place && restarting.find((each) => each.place === place && !each.settings.run?.sharesAddress);
-    if (!newest) return [];
-    const all = [
-      newest,
-      ...restarting.filter((each) => each !== newest && isOfSameServer(newest.settings.run, each.settings.run)),
-    ];
-    return all.some(({ settings }) => settings.run?.sharesAddress) ? [] : all;
   }
 
   /** A killed process stays listed as `up` for a while, and must not count beside its successor. */
@@ -421,15 +349,15 @@ export class InstanceDrains {
   #endNamedDrain(removed: Instance, cause: Tombstone['cause'], reason?: string): void {
     const { registration, maintenance } = removed;
     if (!maintenance?.isNamed) return;
-    const workers = this.#beside(registration);
+    const workers = this.related.beside(registration);
     if (workers.some((each) => each.maintenance?.isNamed)) return;
-    const isProcess = this.#processOf(registration) !== undefined;
+    const isProcess = this.related.processOf(registration) !== undefined;
     const lasts =
       holdersOf(drainAfterRemoval(maintenance)).includes('operator') ||
       (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) ||
       (isProcess && readReason(reason)?.kind === 'replaced-by-new-id');
-    const hasOwnDrain = (each: Instance): boolean => isProcess && isSetAside(each, removed, [removed, ...workers]);
-    const sharing = workers.filter((each) => isHeldBy(each, 'operator') && !hasOwnDrain(each));
+    const setAside = new Set(this.related.setAsideBy(removed).map(({ leaseId }) => leaseId));
+    const sharing = workers.filter((each) => isHeldBy(each, 'operator') && !setAside.has(each.leaseId));
     if (!lasts) for (const each of sharing) this.#store(each, without(each.maintenance, 'operator'));
     else if (isProcess) this.#setNamed(sharing.at(-1), true);
   }
@@ -448,12 +376,14 @@ export class InstanceDrains {
     const { registration, maintenance } = instance;
     if (hasProvedBoot(instance, this.#host)) this.#store(instance, without(maintenance, 'node-restart'));
     // An instance that outlives the restart has only shared its address with the supposed successor.
-    else if (holdersOf(maintenance).includes('successor') && this.#restartingAt(registration).length === 0)
+    else if (holdersOf(maintenance).includes('successor') && this.related.restartingAt(registration).length === 0)
       this.#store(instance, without(maintenance, 'successor'));
   }
 
-  #store(previous: Instance, maintenance: Instance['maintenance']): void {
-    this.#replace(previous, { ...previous, revision: ++this.#host.revision, maintenance });
+  #store(previous: Instance, maintenance: Instance['maintenance']): Instance {
+    const instance = { ...previous, revision: ++this.#host.revision, maintenance };
+    this.#replace(previous, instance);
+    return instance;
   }
 
   /** Tombstones age in order, so a changed one counts as new. */

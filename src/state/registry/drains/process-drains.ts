@@ -1,54 +1,29 @@
 /** Says which parts of a drain the ids of one process share. `shared/replicated/drains/processes.ts` says which ids those are. */
 
-import { owningNodeOf } from '../../../shared/replicated/access/node-limits.ts';
-import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
-import { isCompared, processOf } from '../../../shared/replicated/drains/processes.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { type DrainHolder, holdersOf, inService } from '../../../shared/replicated/maintenance.ts';
 import { checkTargetsKey, replacingTargets } from '../../../shared/replicated/nodes/hosted-checks.ts';
 import { isSilence } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
-import type { ReadonlyCatalog } from '../catalog/catalog.ts';
-import { instanceOf } from '../catalog/packed-registration.ts';
 import { heldOnlyBy, without } from './holders.ts';
+import { type ProcessIds, wasListedBefore } from './process-ids.ts';
 
 const sharedMaintenanceNote = 'another id of this process is in maintenance';
 
-export const isHeldBy = ({ maintenance }: Instance, holder: DrainHolder): boolean =>
+export const isHeldBy = ({ maintenance }: InstanceHeader, holder: DrainHolder): boolean =>
   holdersOf(maintenance).includes(holder);
 
 export const isNamed = ({ maintenance }: Instance): boolean => maintenance?.isNamed === true;
 
-const beginOf = ({ maintenance }: Instance): number => maintenance?.drainedAtMs ?? 0;
-
-/** Whether `one` was first registered before `other`. A later registration of the same id keeps that time. */
-export function isOlder(one: Instance, other: Instance): boolean {
-  return (one.registeredAtMs - other.registeredAtMs || one.leaseId - other.leaseId) < 0;
-}
-
-/** Returns the listed instances of the process of `own`, without the id of `own`. */
-export function findOtherIds(catalog: ReadonlyCatalog, own: Registration): Instance[] {
-  const [process, node] = [processOf(own), owningNodeOf(own)];
-  if (process === undefined) return [];
-  const others = [...(catalog.service(own.name)?.headers() ?? [])]
-    .filter(({ registration }) => registration.owningNode === node && registration.id !== own.id)
-    .map(instanceOf)
-    .filter((each) => processOf(each.registration) === process);
-  return isCompared(own) || others.some(({ registration }) => isCompared(registration)) ? others : [];
-}
-
-/** Returns whether a newer id of the process is listed. */
-export function isEarlierId(instance: Instance, ids: readonly Instance[]): boolean {
-  return ids.some((each) => isOlder(instance, each));
-}
+const beginOf = ({ maintenance }: InstanceHeader): number => maintenance?.drainedAtMs ?? 0;
 
 /**
  * Returns whether an earlier id has an operator's drain of its own, which outlasts that of `named`. A copy of a drain is never older
  * than that drain.
- * @param ids all ids of the process
  */
-export function isSetAside(instance: Instance, named: Instance, ids: readonly Instance[]): boolean {
-  if (!isHeldBy(instance, 'operator') || isHeldBy(instance, 'restart') || !isEarlierId(instance, ids)) return false;
+export function hasOwnDrain(instance: Instance, named: Instance): boolean {
+  if (!isHeldBy(instance, 'operator') || isHeldBy(instance, 'restart')) return false;
   return !isHeldBy(named, 'operator') || beginOf(instance) < beginOf(named);
 }
 
@@ -93,37 +68,58 @@ export function withSharedMaintenance(stored: Instance['maintenance'], wallMs: n
   return heldOnlyBy(begun, [...holders, 'other-id']);
 }
 
-/** Returns the settings of an id after the end of a maintenance of its process. They stay if a newer id is still in one. */
-export function afterSharedMaintenance(instance: Instance, others: readonly Instance[]): Instance['maintenance'] {
-  const lasts = others.some((each) => isInMaintenance(each) && isOlder(instance, each));
-  return lasts ? instance.maintenance : withoutSharedMaintenance(instance.maintenance);
-}
-
 export function withoutSharedMaintenance(stored: Instance['maintenance']): Instance['maintenance'] {
   return stored && holdersOf(stored).includes('other-id') ? without(withoutSharedNote(stored), 'other-id') : stored;
+}
+
+/** What the ids that stay in a process have, when other ids turn out to be another process. */
+export interface StayingIds {
+  readonly hasNamed: boolean;
+  hasNewerInMaintenance(instance: Instance): boolean;
+}
+
+/** Reads the other ids once, so that the result can be used for each of many ids. */
+export function describeStaying(ids: ProcessIds): StayingIds {
+  const newest = ids.newestOf(ids.others('inMaintenance'));
+  const hasNamed = ids.others('namedOrRestarting').some(isNamed);
+  return { hasNamed, hasNewerInMaintenance: (instance) => ids.isOlder(instance, newest) };
 }
 
 /**
  * Returns the settings of an id that has turned out to be another process, without the drains that it has only copied.
  * @param parted the ids that are no longer of its process
- * @param staying the other ids that still are
  */
 export function withoutCopiedDrains(
   instance: Instance,
   parted: readonly Instance[],
-  staying: readonly Instance[],
+  staying: StayingIds,
 ): Instance['maintenance'] {
-  const stored = afterSharedMaintenance(instance, staying);
+  const { maintenance } = instance;
+  const stored = staying.hasNewerInMaintenance(instance) ? maintenance : withoutSharedMaintenance(maintenance);
   const hasOriginal = parted.some((each) => isNamed(each) && beginOf(each) <= beginOf(instance));
-  const isCopy = hasOriginal && ![instance, ...staying].some(isNamed) && isHeldBy(instance, 'operator');
+  const isCopy = hasOriginal && !isNamed(instance) && !staying.hasNamed && isHeldBy(instance, 'operator');
   return isCopy ? without(stored, 'operator') : stored;
+}
+
+/**
+ * Returns the settings of an earlier id that has registered again, as after a rollback. Like a new id, it takes neither the
+ * maintenance nor the plain drain of another id, except during a restart. A drain that has named this id stays.
+ */
+export function afterRollback(instance: Instance, ids: ProcessIds): Instance['maintenance'] {
+  const stored = withoutSharedMaintenance(instance.maintenance);
+  if (!isHeldBy(instance, 'operator') || isHeldBy(instance, 'restart') || isNamed(instance)) return stored;
+  // The time of a drain is that of its first holder, so it can be older than the copy of an operator's drain.
+  const hasOwnTime = holdersOf(instance.maintenance)[0] === 'operator';
+  const isOriginal = (newer: InstanceHeader): boolean =>
+    isHeldBy(newer, 'operator') && (!hasOwnTime || beginOf(newer) <= beginOf(instance));
+  return ids.hasNewerThan(instance, 'all', isOriginal) ? without(stored, 'operator') : stored;
 }
 
 /** Whether an id has got the drain of a restart only by registering beside one of these older ids. */
 export function hasJoinedRun(instance: Instance, others: readonly Instance[]): boolean {
   const run = instance.maintenance?.run;
   if (!run || instance.registeredAtMs <= run.startedAtMs) return false;
-  return others.some((each) => each.maintenance?.run?.id === run.id && isOlder(each, instance));
+  return others.some((each) => each.maintenance?.run?.id === run.id && wasListedBefore(each, instance));
 }
 
 function withoutSharedNote<Stored extends { readonly note?: string | undefined }>(stored: Stored): Stored {

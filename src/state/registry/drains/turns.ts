@@ -1,8 +1,15 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `shared/replicated/drains/guard.ts`. */
 
-import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../../shared/replicated/drains/guard.ts';
+import {
+  countOf,
+  environmentOf,
+  isGuarded,
+  type Shortfall,
+  type SpelledHeader,
+  shortfallOf,
+} from '../../../shared/replicated/drains/guard.ts';
 import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
-import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
+import { type StoredRun, shortFailureMs } from '../../../shared/replicated/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
 import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
@@ -18,36 +25,41 @@ export type Now = Stamp & { readonly has: Capabilities };
 /** @param listed all instances of one service */
 export function shortfallFor(
   guard: DrainGuard,
-  listed: readonly InstanceHeader[],
+  listed: readonly SpelledHeader[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
   const { min_up, restart } = guard;
-  const instances = withoutLapsedTurns(listed, ids, guard, now);
+  const named = new Set(ids);
+  const instances = withoutLapsedTurns(listed, named, guard, now);
   // Only a restart stops the process. Other drains spare its newer ids, so those still count.
   const unit = !restart && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
   const shortfall = shortfallOf(instances, ids, min_up, unit);
   if (!now.has.restartRuns) return omitLabels(shortfall);
   if (shortfall || !restart) return shortfall;
-  for (const instance of withLongestFailures(
-    instances.filter((each) => ids.includes(each.registration.id)),
-    now,
-  )) {
-    const { id } = instance.registration;
-    if (instance.maintenance?.draining || isGuarded(instance)) continue;
+  const own = instances.filter((each) => named.has(each.registration.id));
+  // All instances of one environment and spelling get the same count, so it is not repeated for each worker.
+  const spared = new Set<string>();
+  for (const instance of withLongestFailures(own, now)) {
+    const need = `${environmentOf(instance)} ${instance.consul_name}`;
+    const failedMs = failedMsOf(instance, now);
+    if (instance.maintenance?.draining || isGuarded(instance) || failedMs >= shortFailureMs || spared.has(need))
+      continue;
     const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now));
-    const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
+    const refusal = shortFailureOf(instance.registration.id, failedMs, count, now.wallMs);
     if (refusal) return refusal;
+    spared.add(need);
   }
   return null;
 }
 
 /** Keeps one id of each process: the one that has failed for longest. In a crash loop, the newest id has always just failed. */
-function withLongestFailures(instances: readonly InstanceHeader[], now: Now): InstanceHeader[] {
+function withLongestFailures(instances: readonly SpelledHeader[], now: Now): SpelledHeader[] {
   const surplus = (unitAt(now) === 'processes' ? findRepeatedProcesses(instances) : []).flatMap((process) =>
     process.toSorted((one, other) => failedMsOf(other, now) - failedMsOf(one, now)).slice(1),
   );
-  return instances.filter((each) => !surplus.includes(each));
+  const omitted = new Set(surplus);
+  return instances.filter((each) => !omitted.has(each));
 }
 
 /**
@@ -55,12 +67,12 @@ function withLongestFailures(instances: readonly InstanceHeader[], now: Now): In
  * traffic, it also ignores the drains of silent runs elsewhere. Otherwise the runs that take over would wait for each other.
  */
 function withoutLapsedTurns(
-  listed: readonly InstanceHeader[],
-  ids: readonly string[],
+  listed: readonly SpelledHeader[],
+  ids: ReadonlySet<string>,
   guard: DrainGuard,
   now: Stamp,
-): readonly InstanceHeader[] {
-  const isOwn = ({ registration }: InstanceHeader): boolean => ids.includes(registration.id);
+): readonly SpelledHeader[] {
+  const isOwn = ({ registration }: InstanceHeader): boolean => ids.has(registration.id);
   const stayDrained = listed
     .filter(isOwn)
     .every(({ maintenance }) => needsNoTurn(maintenance, guard) || hasLapsed(maintenance, guard, now));

@@ -4,7 +4,7 @@ import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { nativeId } from '../../../../src/shared/model/consul/native-names.ts';
 import type { HostedCheck } from '../../../../src/shared/model/nodes/hosted.ts';
 import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
-import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { Instance } from '../../../../src/shared/replicated/machine.ts';
 import { replacingTargets, sameTargets } from '../../../../src/shared/replicated/nodes/hosted-checks.ts';
 import type { Registration } from '../../../../src/shared/replicated/records.ts';
@@ -42,7 +42,7 @@ export class Programs extends DrainDriver {
   comparesIds = true;
   readonly #way: Way;
 
-  constructor(way: Way, featureLevel = levelFor.processes) {
+  constructor(way: Way, featureLevel = latestLevel) {
     super(featureLevel);
     this.#way = way;
     for (const n of [1, 2, 3]) this.apply({ type: 'deregister', name: 'web', id: `web-${n}`, leaseId: null });

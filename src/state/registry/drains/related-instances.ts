@@ -1,0 +1,173 @@
+/** Finds the instances that a drain reaches besides the named one: the other workers of a server, or the other ids of a process. */
+
+import { hasPeerAtAddress } from '../../../shared/replicated/drains/addresses.ts';
+import { processOf } from '../../../shared/replicated/drains/processes.ts';
+import { serverOf } from '../../../shared/replicated/drains/servers.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { StoredMaintenance } from '../../../shared/replicated/maintenance.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
+import type { RowGroup } from '../catalog/sites.ts';
+import type { Tombstones } from '../memories.ts';
+import { hasOwnDrain, resumesMaintenance } from './process-drains.ts';
+import { ProcessIds } from './process-ids.ts';
+import { siteHashOf } from './removed-drains.ts';
+import { isOfSameServer } from './runs.ts';
+import type { Now } from './turns.ts';
+
+/** A listed or removed instance whose drain a run holds. */
+export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata'> {
+  readonly leaseId: number;
+  readonly settings: StoredMaintenance;
+  readonly place?: string | undefined;
+  /** This time of the leader's wall clock is absent while the instance is listed. */
+  readonly removedAtMs?: number;
+}
+
+/** This class only reads, and has no state of its own. */
+export class RelatedInstances {
+  readonly #now: Now;
+  readonly #catalog: ReadonlyCatalog;
+  readonly #tombstones: Tombstones;
+
+  constructor(now: Now, catalog: ReadonlyCatalog, tombstones: Tombstones) {
+    this.#now = now;
+    this.#catalog = catalog;
+    this.#tombstones = tombstones;
+  }
+
+  /** A source and a host agent decide about the drains of their instances one by one. */
+  isWorker(registration: Registration): boolean {
+    if (!this.#now.has.servers || registration.source || registration.compat?.consul.hosted) return false;
+    return serverOf(registration) !== undefined;
+  }
+
+  processOf(registration: Registration): string | undefined {
+    return this.#now.has.processes ? processOf(registration) : undefined;
+  }
+
+  idsOfProcess(own: Registration): ProcessIds {
+    return new ProcessIds(this.#catalog, own, this.#now.has);
+  }
+
+  /** Returns the listed instances that share the drain of `own`. An instance has either other workers or other ids. */
+  beside(own: Registration): Instance[] {
+    return [...this.workersBeside(own), ...this.idsOfProcess(own).others()];
+  }
+
+  /** Returns the listed workers of the same server, without the id of `own`. */
+  workersBeside(own: Registration): Instance[] {
+    return (this.#workersOf(own)?.list('all') ?? [])
+      .map(instanceOf)
+      .filter(({ registration }) => registration.id !== own.id && this.isWorker(registration));
+  }
+
+  #workersOf(own: Registration): RowGroup | undefined {
+    return this.isWorker(own) ? this.#catalog.service(own.name)?.sites().groupOf(own) : undefined;
+  }
+
+  #groupsAt(registration: Registration): Iterable<RowGroup> {
+    return this.#catalog.service(registration.name)?.sites().groupsAt(registration) ?? [];
+  }
+
+  /** Whether another server or process runs at the address of an instance, as behind a load balancer. */
+  hasPeerAtAddress(instance: Instance): boolean {
+    const { registration } = instance;
+    const own = this.#workersOf(registration) ?? this.idsOfProcess(registration).group;
+    for (const group of this.#groupsAt(registration))
+      if (group.key !== own?.key && group.some('all', (each) => hasPeerAtAddress(instance, [instanceOf(each)])))
+        return true;
+    return false;
+  }
+
+  /**
+   * Returns `id`, and the ids that share its drain: the other workers of its server or the other ids of its process, also
+   * those that have left during a restart. A leader comes last, so that no worker is elected just before its own drain.
+   */
+  idsOfServer(name: string, id: string): string[] {
+    const listed = this.#catalog.find(name, id);
+    if (listed && this.processOf(listed.registration) && resumesMaintenance(listed)) return [id];
+    const run = listed ? listed.maintenance?.run : this.#tombstones.find(name, id)?.drain?.settings.run;
+    const ofRun = run?.server
+      ? this.restartingOf(name).filter(({ settings }) => isOfSameServer(run, settings.run))
+      : [];
+    const workers = listed ? this.beside(listed.registration).map(({ registration }) => registration) : [];
+    const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
+    return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
+  }
+
+  /**
+   * Returns the ids that a maintenance of `id` reaches. It spares the newer ids of a process, because a program may begin
+   * its maintenance after its successor has registered.
+   */
+  idsOfMaintenance(name: string, id: string): string[] {
+    const named = this.#catalog.find(name, id);
+    if (!named) return this.idsOfServer(name, id);
+    const ids = this.idsOfProcess(named.registration);
+    const newer = ids.others().filter((each) => ids.isOlder(named, each));
+    return omit(this.idsOfServer(name, id), newer);
+  }
+
+  /**
+   * Returns the ids that an operator's drain of `id` reaches, or its undo. The drain of an earlier id is a way to get rid of
+   * that id, so it spares the running process, and outlasts the drains of that process.
+   */
+  idsOfPlainDrain(name: string, id: string, begins: boolean): string[] {
+    const named = this.#catalog.find(name, id);
+    if (!named) return this.idsOfServer(name, id);
+    if (begins && this.idsOfProcess(named.registration).hasNewerThan(named)) return [id];
+    return omit(this.idsOfServer(name, id), this.setAsideBy(named));
+  }
+
+  /** Returns the earlier ids with an operator's drain of their own, which outlasts that of `named`. */
+  setAsideBy(named: Instance): Instance[] {
+    const ids = this.idsOfProcess(named.registration);
+    const others = ids.others();
+    const newest = ids.newestOf([named, ...others]);
+    return others.filter((each) => ids.isOlder(each, newest) && hasOwnDrain(each, named));
+  }
+
+  /** Returns the instances of a service whose drain a run holds, with the newest first. */
+  restartingOf(name: string): Restarting[] {
+    const found: Restarting[] = [];
+    for (const id of this.#catalog.restarting.idsOf(name)) {
+      const instance = this.#catalog.find(name, id);
+      if (!instance?.maintenance) continue;
+      const { registration, leaseId, maintenance: settings } = instance;
+      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: siteHashOf(registration) });
+    }
+    for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
+      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
+    return found.sort((a, b) => b.leaseId - a.leaseId);
+  }
+
+  /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
+  restartingAt(registration: Registration): Restarting[] {
+    const place = this.#placeWithRestart(registration);
+    const restarting = place ? this.restartingOf(registration.name) : [];
+    const newest = restarting.find((each) => each.place === place && !each.settings.run?.sharesAddress);
+    if (!newest) return [];
+    const all = [
+      newest,
+      ...restarting.filter((each) => each !== newest && isOfSameServer(newest.settings.run, each.settings.run)),
+    ];
+    return all.some(({ settings }) => settings.run?.sharesAddress) ? [] : all;
+  }
+
+  /** Returns the hash of a registration's site, unless it is certain that no run holds a drain there. */
+  #placeWithRestart(registration: Registration): string | undefined {
+    const removed = this.#tombstones.drainedOf(registration.name);
+    const [listed] = this.#catalog.restarting.idsOf(registration.name);
+    if (listed === undefined && removed.length === 0) return undefined;
+    const place = siteHashOf(registration);
+    if (removed.some(({ drain }) => drain?.place === place)) return place;
+    for (const group of this.#groupsAt(registration)) if (group.countOf('namedOrRestarting') > 0) return place;
+    return undefined;
+  }
+}
+
+function omit(ids: readonly string[], omitted: readonly Instance[]): string[] {
+  const skipped = new Set(omitted.map(({ registration }) => registration.id));
+  return ids.filter((each) => !skipped.has(each));
+}
