@@ -19,7 +19,8 @@ export function receive(
     founding.receive(from, incarnation, message, machine);
     return;
   }
-  if (!founding.admits(from, incarnation)) {
+  if (message.type === 'member-report') founding.heardLevel(from, incarnation, message.featureLevel);
+  if (!founding.admits(from, incarnation, message)) {
     // A member that still waits for its cluster accepts reports anyway, so that its status can show the running
     // members.
     if (message.type === 'member-report' && !founding.isFounded) localCluster.heard(from, message, machine);

@@ -197,20 +197,6 @@ test('members with equal rosters write none into the log, even while one of them
   expect(aligning).not.toHaveBeenCalled();
 });
 
-test('after an upgrade, a member that has caught up through a snapshot without rosters gives the same verdict', async () => {
-  cluster.settingsOf.set('c', { featureLevel: 11 });
-  await run(cluster.start());
-  await register('kept');
-  await run(cluster.stop('c'));
-  await register('web', { ...expiring, metadata: { min_up: 1 } });
-  await clock.pass(6_000);
-  await takeSnapshots();
-  cluster.settingsOf.delete('c');
-  await start('c');
-  await clock.pass(10_000);
-  expect(await problemsOfEach()).toEqual(Array(3).fill(['web expired']));
-});
-
 test('a member discards a snapshot that it could not read, reports that, and starts again from its log', async () => {
   await start();
   await takeSnapshots();

@@ -22,8 +22,6 @@ export class RegistryWorld implements ReplicatedLog {
   /** False: nobody leads. */
   led = true;
   readonly founding = { isServing: true, findings: [] };
-  /** Throws for commands that some members do not know. */
-  checkLevel: () => void = () => {};
   /** Throws for writes that may have waited during a pause. */
   rejectOldWrite: () => void = () => {};
   /** Happens before a read index is answered: what this member had not applied yet. */
@@ -75,7 +73,7 @@ export class RegistryWorld implements ReplicatedLog {
       log: this,
       founding: this.founding,
       pauses: { rejectOldWrite: () => this.rejectOldWrite() },
-      levels: { check: () => this.checkLevel() },
+      levels: { check() {} },
       watches: new WatchHub(new History(this.machine.state.position, this.context.scheduler), this.scheduler),
       quotas: new Quotas(this.context, testReports()),
       slowGateways: { add() {} },

@@ -6,14 +6,13 @@ import type { SimulatedWorld } from './world.ts';
 
 const founders = ['a', 'b', 'c'];
 const actions = 30;
-const tokensLevel = 7;
 
 /** `deleting` also stays if the outcome is unknown. */
 type Fate = 'created' | 'deleting' | 'deleted';
 
 /**
- * An operator who creates and deletes tokens while members crash and the network loses messages. One member begins with a release
- * that has no tokens. A member that has caught up knows every token that was created, and none that was deleted.
+ * An operator who creates and deletes tokens while members crash and the network loses messages.
+ * A member that has caught up knows every token that was created, and none that was deleted.
  */
 export class TokensRun {
   readonly counts = { tokensCreated: 0, tokensDeleted: 0 };
@@ -33,16 +32,9 @@ export class TokensRun {
   }
 
   async run(): Promise<void> {
-    const old = this.#random.pick(this.#hosts);
-    old.featureLevel = tokensLevel - 1;
     for (const host of this.#hosts) this.#operated.start(host, founders);
     for (let action = 0; action < actions && !this.#world.violation; action++) {
       await this.#operated.pass(this.#random.pick([0.5, 2, 5]));
-      if (action === 3) {
-        if (this.#fates.size > 0) this.#world.violate('feature-level', `a token exists although ${old.id} is old`);
-        this.#operated.kill(old);
-        old.featureLevel = undefined;
-      }
       this.#disturb(this.#random.pick(this.#hosts));
       this.#change(this.#random.pick(this.#hosts));
       for (const host of this.#hosts) this.#check(host);

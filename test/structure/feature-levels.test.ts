@@ -19,8 +19,9 @@ const ofLogs = ['cli/cluster/join-progress.ts', 'server/config/logger.ts'];
 /** Code that depends on one rule needs no place here, because it can ask for a capability. */
 const mayCompare = [
   'member/backup/backup-files.ts',
+  'member/context/running-level.ts',
   'member/membership/level-keeper.ts',
-  'member/service/writes/writes.ts',
+  'member/membership/peer-levels.ts',
   'shared/replicated/feature-levels.ts',
   'state/registry/levels.ts',
   'state/registry/snapshot.ts',

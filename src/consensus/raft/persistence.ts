@@ -110,9 +110,9 @@ export class Persistence {
    * Whether a follower runs ahead of its disk, because this write or the last one is slow. It then keeps receiving and
    * applying committed entries, which a majority has stored, so that its clients do not wait for this one disk.
    */
-  runsAhead(nowTick: number, { heartbeatTicks, maxUnsyncedBytes }: RaftConfig): boolean {
+  runsAhead(nowTick: number, { heartbeatTicks, maxUnsyncedBytes = 0 }: RaftConfig): boolean {
     const isSlow = Math.max(this.writeAgeTicks(nowTick), this.#lastWriteTicks) >= heartbeatTicks;
-    return isSlow && this.#log.unsyncedBytes < (maxUnsyncedBytes?.() ?? 0);
+    return isSlow && this.#log.unsyncedBytes < maxUnsyncedBytes;
   }
 
   /**

@@ -292,11 +292,8 @@ export interface RaftConfig {
   readonly maxBytesPerApply: number;
   /** A leader whose write has been under way for this long steps down (leader disk stall). */
   readonly writeStallTicks: number;
-  /**
-   * Returns how much memory a follower may fill with entries while it runs ahead of its slow disk. It must return 0, which
-   * is the default, while any member may not understand `unsynced` messages.
-   */
-  readonly maxUnsyncedBytes?: (() => number) | undefined;
+  /** How much memory a follower may fill with entries while it runs ahead of its slow disk. The default is 0. */
+  readonly maxUnsyncedBytes?: number | undefined;
   /** How long `RaftStatus.vouches` stays true after the member last saw a working leader. */
   readonly vouchTicks: number;
   /** Called for each message that was dropped because no correct member sends it. Must not call back into the core. */

@@ -52,7 +52,6 @@ export class SilenceWatch {
 
   /** @param dueMs when the `unhealthy_after` of the instance passed */
   decideExpiry(instance: Row, dueMs: number, state: RegistryState, nowMs: number): ExpiryDecision {
-    if (!state.position.has.massSilence) return 'unhealthy';
     this.#count(state, nowMs);
     const silence = state.massSilence;
     const graceMs = silence?.lasts ? silence.graceMs : this.#graceMs;

@@ -53,7 +53,7 @@ export class ClusterNotes {
   tick(): void {
     const { raft, state } = this.#context;
     const { role, term, membership } = raft.standing();
-    if (role !== 'leader' || state.position.term !== term || !state.position.has.clusterEvents) return;
+    if (role !== 'leader' || state.position.term !== term) return;
     const members = membersOf(membership);
     if (members && JSON.stringify(members) !== JSON.stringify(state.notedMembers)) {
       this.#context.propose({ type: 'note-cluster', members });

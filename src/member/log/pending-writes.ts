@@ -4,7 +4,7 @@ import type { Clock, Random } from '../../shared/base/clock.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { Command, CommandResult } from '../../shared/replicated/machine.ts';
 import { type ClientCommand, encodeCommand } from '../../state/registry/commands.ts';
-import { decisionIndexOf, isAttemptAfter, isProvisional } from '../../state/registry/drains/attempts.ts';
+import { isAttemptAfter } from '../../state/registry/drains/attempts.ts';
 import { errorFrom, noLeader, outcomeUnknown, overloaded } from './call-errors.ts';
 import type { CallLimits, LogProgress, Resolvers } from './call-types.ts';
 import { ruleOf } from './command-rules.ts';
@@ -206,11 +206,6 @@ export class PendingWrites {
     if ((result.type === 'done' && isOtherAttempt(command, row.command)) || isAttemptAfter(row.command, result)) {
       // This attempt can still succeed. It is sent again, because the leader may have skipped it as a copy.
       row.isSent = false;
-      return null;
-    }
-    if (row.copiesOut > 1 && isProvisional(command, result) && decisionIndexOf(result) === undefined) {
-      // The cluster's feature level is too low to remember this refusal, so another copy can still succeed.
-      this.#fail(row, outcomeUnknown());
       return null;
     }
     this.#remove(row);

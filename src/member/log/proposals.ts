@@ -9,7 +9,6 @@ import type {
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 import type { Command, Stamp } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
@@ -26,6 +25,7 @@ import {
 import { defaultRegistryLimits } from '../../state/registry/memories.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { isRaised } from '../context/running-level.ts';
 import { overloaded } from './call-errors.ts';
 import type { ClusterNotes } from './cluster-notes.ts';
 import { ruleOf } from './command-rules.ts';
@@ -137,14 +137,13 @@ export class Proposals {
    */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
     const featureLevel = this.#parts.levels.next;
-    const hasNotes = capabilitiesAt(featureLevel ?? this.#context.state.position.featureLevel).clusterEvents;
-    const notes = hasNotes ? this.#parts.notes.opening(vouched) : {};
+    const notes = this.#parts.notes.opening(vouched);
     return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel, ...notes }, this.#stamp());
   }
 
-  /** Proposes a command of the leader itself. The core may refuse it: the lease keeper proposes it again later. */
+  /** Proposes a command of the leader itself. It can be dropped, and its caller then proposes it again later. */
   proposeOwn(command: Command): void {
-    this.#context.raft.propose([encodeCommand('', command, this.#stamp())]);
+    if (isRaised(this.#context)) this.#context.raft.propose([encodeCommand('', command, this.#stamp())]);
   }
 
   /** Takes clients' commands, which `flush` proposes. */
@@ -192,7 +191,7 @@ export class Proposals {
    */
   propose({ commands, appliedIndex }: Omit<ForwardCommands, 'type'>): readonly ForwardRejected[] {
     const { role, term } = this.#context.raft.standing();
-    if (role !== 'leader') return [rejection(commands, appliedIndex, null)];
+    if (role !== 'leader' || !isRaised(this.#context)) return [rejection(commands, appliedIndex, null)];
     if (term > this.#term) this.#beginTerm(term, this.#context.raft.unapplied());
 
     const stamp = this.#stamp();

@@ -3,7 +3,6 @@ import type { RaftConfig } from '../../consensus/raft/types.ts';
 import { flowControlWindowBytes } from '../../consensus/transport/limits.ts';
 import type { Random } from '../../shared/base/clock.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import { type MemberSettings, ticksOf, vouchMs } from '../context/settings.ts';
 
 const mebibyte = 1024 * 1024;
@@ -17,7 +16,6 @@ export function raftConfig(
   random: Random,
   openTerm: RaftConfig['openTerm'],
   dropped: RaftConfig['dropped'],
-  featureLevel: () => number,
 ): RaftConfig {
   const ticks = (durationMs: number) => ticksOf(durationMs, settings);
   const electionTicks = ticks(settings.electionTimeoutMs);
@@ -35,7 +33,7 @@ export function raftConfig(
     // A leader whose disk stalls for this long steps down. That tolerates a short stall, and still gives clients a
     // working leader soon.
     writeStallTicks: 8 * electionTicks,
-    maxUnsyncedBytes: () => (capabilitiesAt(featureLevel()).unsyncedFollowers ? uncommitted : 0),
+    maxUnsyncedBytes: uncommitted,
     vouchTicks: ticks(vouchMs),
     randomInteger: (bound) => random.integer(bound),
     openTerm,

@@ -2,10 +2,13 @@ import { payloadBytes } from '../../consensus/raft/log.ts';
 import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../consensus/raft/types.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
+import { adviceOf } from '../../shared/model/advice/findings.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { CommandResult, RenewedLease } from '../../shared/replicated/machine.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { isRaised } from '../context/running-level.ts';
+import { unavailable } from './call-errors.ts';
 import type { LogProgress } from './call-types.ts';
 import { LagDetector } from './lag-detector.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -67,6 +70,8 @@ export class Replica implements ReplicatedLog, LogProgress {
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {
+    if (!isRaised(this.#context))
+      return this.#untilRaised(timeoutMs).then(() => this.write(command, timeoutMs, requestId));
     this.wake();
     return this.calls.write(command, timeoutMs, requestId);
   }
@@ -77,10 +82,22 @@ export class Replica implements ReplicatedLog, LogProgress {
     harmlessMs?: number,
     sender?: string,
   ): Promise<readonly (RenewedLease | null)[]> {
+    if (!isRaised(this.#context))
+      return this.#untilRaised().then(() => this.renew(leaseIds, client, harmlessMs, sender));
     const renewed = this.calls.renew(leaseIds, client, harmlessMs, sender);
     // A heartbeat that waits for the pace needs no turn, because the timer of the pace schedules one.
     if (this.calls.hasCallers) this.wake();
     return renewed;
+  }
+
+  /**
+   * A leader of this release raises the level with its first entry, so a write only has to wait for that entry.
+   * @throws RegistryError `service_unavailable` without a leader, or if the leader has not raised the level
+   */
+  async #untilRaised(timeoutMs = this.#context.settings.requestTimeoutMs): Promise<void> {
+    await this.read(timeoutMs, this.#context.settings.leaderWaitMs);
+    if (isRaised(this.#context)) return;
+    throw unavailable(adviceOf(this.#parts.founding.findings) ?? 'The cluster is being upgraded. Retry in a moment.');
   }
 
   read(timeoutMs: number, leaderWaitMs: number): Promise<void> {

@@ -81,7 +81,7 @@ export class RosterAligner {
   tick(): void {
     const { state, nowMs } = this.#context;
     for (const [id, { atMs }] of this.#comparisons) if (!this.#isRecent(atMs)) this.#comparisons.delete(id);
-    if (!state.position.has.rosterAlignment || !isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
+    if (!isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
     if (!this.#round && nowMs() >= this.#nextRoundMs) this.#beginIfDue();
     const round = this.#round;
     if (!round) return;

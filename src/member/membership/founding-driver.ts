@@ -1,13 +1,15 @@
 import type { Founder, NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { OpenedStorage } from '../../consensus/storage/storage.ts';
+import { RepeatedReasons } from '../../consensus/transport/grpc/repeated-reasons.ts';
 import type { Introduction, PeerMessage } from '../../consensus/transport/transport.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
-import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
+import { isRaised, supportedLevelOf } from '../context/running-level.ts';
 import { askLeader } from './ask-leader.ts';
 import { Founding } from './founding.ts';
 import { directoriesOf } from './known-members.ts';
+import { PeerLevels } from './peer-levels.ts';
 
 /** How often a founded member looks for members that do not belong to its cluster. */
 const lookEveryMs = 1_000;
@@ -38,6 +40,8 @@ export class FoundingDriver {
   readonly #founding: Founding;
   readonly #context: MemberContext;
   readonly #reports: Reports;
+  readonly #peerLevels: PeerLevels;
+  readonly #refusals = new RepeatedReasons();
   /** The time of the last introduction that was sent to each known peer. */
   readonly #introducedAtMs = new Map<NodeId, number>();
   /** Peers for which `connect` was called. */
@@ -58,6 +62,8 @@ export class FoundingDriver {
     this.#reports = reports;
     this.#generation = opened.generation ?? 0;
     this.#damage = opened.damage;
+    const runsForMs = Math.max(recentMs, recentIntervals * settings.raftHeartbeatMs);
+    this.#peerLevels = new PeerLevels(context, runsForMs);
     this.#founding = new Founding(
       {
         self: {
@@ -75,7 +81,7 @@ export class FoundingDriver {
         role: settings.role === 'voter' ? undefined : settings.role,
         rejoins: settings.rejoins,
         isInMemory: context.facilities.storage.backend === 'memory',
-        recentMs: Math.max(recentMs, recentIntervals * settings.raftHeartbeatMs),
+        recentMs: runsForMs,
         listensUntilMs: context.nowMs() + (settings.listenMs ?? 0),
         // The real election timeout is up to twice the setting, and a member that resumes after a pause may be slow.
         leaderLossMs: 4 * settings.electionTimeoutMs,
@@ -153,7 +159,16 @@ export class FoundingDriver {
     if (this.#damage !== undefined && !this.isFounded) {
       return [finding('data-damaged', [this.#context.settings.nodeId], this.#damage)];
     }
-    return [...this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation), ...this.#move];
+    const diagnosed = this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation);
+    return [...this.#levelFindings, ...diagnosed, ...this.#move];
+  }
+
+  get #levelFindings(): readonly Finding[] {
+    const { settings, standing, state } = this.#context;
+    const { old } = this.#peerLevels;
+    if (old.length > 0) return [finding('peer-too-old', old, settings.nodeId)];
+    if (isRaised(this.#context) || standing.leaderId === null || state.position.term !== standing.term) return [];
+    return [finding('level-too-low', [standing.leaderId], settings.nodeId, state.position.featureLevel)];
   }
 
   /** A peer that restarts at another address itself would not find this member until the move is committed. */
@@ -176,10 +191,21 @@ export class FoundingDriver {
   /**
    * Whether to accept a message other than an introduction. A refused sender gets an introduction, which tells it why.
    */
-  admits(from: NodeId, incarnation: string): boolean {
-    if (this.#founding.admits(from, incarnation)) return true;
+  admits(from: NodeId, incarnation: string, { type }: PeerMessage): boolean {
+    if (this.#founding.admits(from, incarnation) && this.#peerLevels.admits(from, type)) return true;
     this.#introduceTo(from);
     return false;
+  }
+
+  /** Notes the highest feature level that a peer supports. A process of another cluster says nothing about a member. */
+  heardLevel(from: NodeId, incarnation: string, featureLevel: number | undefined): void {
+    const counts = this.isFounded ? this.#founding.admits(from, incarnation) : this.#founding.knows(from);
+    if (counts) this.#peerLevels.heard(from, featureLevel);
+  }
+
+  /** An old peer gets only introductions. It would otherwise follow a leader that ignores the writes of its clients. */
+  maySend(to: NodeId, { type }: PeerMessage): boolean {
+    return type === 'introduction' || !this.#peerLevels.isOld(to);
   }
 
   /** Adopts the membership that this member's log has after the entry at `appliedIndex`. */
@@ -220,6 +246,7 @@ export class FoundingDriver {
     const wasFounded = this.isFounded;
     const wasDisplaced = this.#founding.displacedBy.length > 0;
     this.#founding.heard(from, incarnation, introduction, this.#context.nowMs(), machine);
+    this.heardLevel(from, incarnation, introduction.featureLevel);
     const { displacedBy } = this.#founding;
     if (!wasDisplaced && displacedBy.length > 0)
       this.#context.facilities.storage.displace(displacedBy).catch(this.#context.fail);
@@ -234,10 +261,15 @@ export class FoundingDriver {
   }
 
   /** Asks the leader to add the peer, or to record its new address. */
-  #askToAdd(id: NodeId, incarnation: string, { address, role, lostDirectory }: Introduction): void {
-    // The leader of an older release would skip the role, and add a voter.
-    if (role && !this.#context.state.position.has.memberRoles) return;
-    askLeader(this.#context, { join: { id, incarnation, address, role }, lostDirectory });
+  #askToAdd(id: NodeId, incarnation: string, introduction: Introduction): void {
+    const { address, role, lostDirectory, featureLevel } = introduction;
+    const { facilities, settings } = this.#context;
+    if (this.#peerLevels.suffices(featureLevel)) {
+      askLeader(this.#context, { join: { id, incarnation, address, role }, lostDirectory });
+    } else if (this.#refusals.isDue('old')) {
+      const reason = finding('peer-too-old', [id], settings.nodeId).message;
+      facilities.logger.warn({ peer: id, address, reason }, 'refused a new member');
+    }
   }
 
   tick(): void {
@@ -252,7 +284,7 @@ export class FoundingDriver {
       const isConnected = this.#context.facilities.transport.problemWith(peer) === null;
       const isHeard = this.#reports.hears(peer);
       noteSince(this.#oneWaySinceMs, peer, !isConnected && isHeard, nowMs);
-      noteSince(this.#silentSinceMs, peer, isConnected && !isHeard, nowMs);
+      noteSince(this.#silentSinceMs, peer, isConnected && !isHeard && !this.#peerLevels.isOld(peer), nowMs);
       if (this.isFounded && (!isHeard || this.#founding.wantsToJoin)) this.#introduceTo(peer);
     }
   }
@@ -267,7 +299,8 @@ export class FoundingDriver {
       this.#context.wake();
       return;
     }
-    const founders = this.#isStoring ? null : this.#founding.proposal(this.#context.nowMs());
+    const founders =
+      this.#isStoring || this.#peerLevels.old.length > 0 ? null : this.#founding.proposal(this.#context.nowMs());
     if (!founders) return;
     this.#isStoring = true;
     this.#generation = this.#founding.grantedGeneration;
@@ -290,7 +323,9 @@ export class FoundingDriver {
   get #introduction(): Introduction {
     const introduction = this.#founding.introduction(this.#context.nowMs());
     const { standing, settings } = this.#context;
-    return { ...introduction, led: standing.leaderId !== null, featureLevel: settings.featureLevel ?? latestLevel };
+    const own = { ...introduction, led: standing.leaderId !== null, featureLevel: supportedLevelOf(settings) };
+    // An old cluster would grant the request, and change its membership for a member that then takes no part.
+    return this.#peerLevels.old.length > 0 ? { ...own, joins: false, role: undefined, lostDirectory: undefined } : own;
   }
 
   #introduceTo(peer: NodeId): void {

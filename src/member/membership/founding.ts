@@ -339,8 +339,7 @@ export class Founding {
   featureLevelOf(id: NodeId, nowMs: number): number | null {
     const peer = this.#recent(nowMs).get(id);
     if (!peer) return null;
-    // A rejoining member counts under its lost directory, because its rejoin may need the level to rise first.
-    return this.#members.hasDirectory(id, peer.lostDirectory ?? peer.incarnation) ? (peer.featureLevel ?? null) : null;
+    return this.#members.hasDirectory(id, peer.incarnation) ? (peer.featureLevel ?? null) : null;
   }
 
   /** Whether `peer` runs and waits until it can take part in a cluster. */

@@ -1,17 +1,17 @@
 import { memberIds } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import { names } from '../../shared/model/advice/advice-text.ts';
-import { firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
 import { levelOf } from '../../state/registry/levels.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
+import { allowsCommand, neededLevelOf } from '../context/running-level.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 
 /**
  * Decides when the feature level rises (`src/shared/replicated/feature-levels.ts`). A stopped member blocks the rise, because it may
  * come back with an older release. Members that do not vote yet count too, because they may get a vote before the entry
- * is applied.
+ * is applied. Only the rise to `lowestRunningLevel` waits for nobody, because a member below that level is refused anyway.
  */
 export class LevelKeeper {
   readonly #context: MemberContext;
@@ -33,21 +33,23 @@ export class LevelKeeper {
     return memberIds(this.#context.raft.status().membership).map((id) => [id, this.#supportedBy(id)]);
   }
 
-  /** The level that all members support, if it is higher than that of the state; otherwise `undefined`. */
+  /** The level to which a leader raises the state; `undefined` if the state has that level. */
   get next(): number | undefined {
+    const { settings, state } = this.#context;
     const common = Math.min(...this.#supported().map(([, level]) => level));
-    return common > this.#context.state.position.featureLevel ? common : undefined;
+    const next = Math.max(common, neededLevelOf(settings));
+    return next > state.position.featureLevel ? next : undefined;
   }
 
-  /** Whether this member's release can apply the log. Members of the first releases do not report their level. */
+  /** Whether a member is known to run a release that can apply the log. */
   canApplyLog(id: NodeId): boolean {
-    return Math.max(firstLevel, this.#supportedBy(id)) >= this.#context.state.position.featureLevel;
+    return this.#supportedBy(id) >= this.#context.state.position.featureLevel;
   }
 
   /** @throws RegistryError for a command that a member may not know yet */
   check(command: Command): void {
+    if (allowsCommand(this.#context, command)) return;
     const level = levelOf(command);
-    if (level <= this.#context.state.position.featureLevel) return;
     const older = this.#supported().flatMap(([id, supported]) => (supported < level ? [id] : []));
     throw unavailable(
       `This feature works when all members run a release that has it.${older.length > 0 ? ` Upgrade and start ${names(older)}.` : ' Retry in a moment.'}`,

@@ -16,6 +16,7 @@ import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
+import { isRaised } from '../context/running-level.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';
 import type { LevelKeeper } from './level-keeper.ts';
@@ -61,11 +62,6 @@ export class MembershipKeeper {
     this.#logger = context.facilities.logger;
   }
 
-  /** Whether all members understand roles and generations. */
-  get #hasRoles(): boolean {
-    return this.#context.state.position.has.memberRoles;
-  }
-
   /**
    * Adds a member, or records its new address. The member repeats its request until it sees the change.
    * @param lostDirectory the incarnation of the data directory that a rejoining member has lost
@@ -83,8 +79,7 @@ export class MembershipKeeper {
     const rejoins = earlier !== undefined && earlier === lostDirectory;
     const isNew = earlier === undefined;
     const isUsed = !isNew && (!isMember(membership, id) || (earlier !== incarnation && !rejoins));
-    const isFounder = !isNew && !known;
-    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins || isFounder);
+    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer);
     if (reason !== null) {
       if (this.#refusals.isDue(reason)) this.#logger.warn({ peer: id, address, reason }, 'refused a new member');
       return;
@@ -100,15 +95,12 @@ export class MembershipKeeper {
     this.#change(membership, { learners, joined }, `${isNew ? 'adding' : 'new address of'} ${id} at ${address}`);
   }
 
-  /**
-   * Returns why a member cannot join, or `null` if it can.
-   * @param needsRoles true for a rejoin or an entry for a founder, which older releases do not understand
-   */
-  #problemWith({ id, address, role }: JoinedMember, needsRoles: boolean): string | null {
+  /** Returns why a member cannot join, or `null` if it can. */
+  #problemWith({ id, address, role }: JoinedMember): string | null {
     if (id === '') return 'it has no name';
     if (!isAddress(address)) return 'its own address in --peers is not of the form HOST:PORT';
     if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
-    return (needsRoles || role) && !this.#hasRoles ? 'not all members have run a release with this feature yet' : null;
+    return null;
   }
 
   /**
@@ -136,7 +128,7 @@ export class MembershipKeeper {
    */
   #joinedWithFounders(membership: Membership): readonly JoinedMember[] {
     let { joined } = membership;
-    for (const { id } of this.#hasRoles ? this.#parts.founding.founders : []) {
+    for (const { id } of this.#parts.founding.founders) {
       const address = this.#context.settings.peers?.get(id);
       if (!address || !isMember(membership, id) || joined.some((each) => each.id === id && each.address)) continue;
       joined = this.#joinedWith({ joined }, id, { address, isConfigured: true });
@@ -329,6 +321,7 @@ export class MembershipKeeper {
   }
 
   #change({ voters, learners, joined }: Membership, change: Partial<NextMembership>, what: string): void {
+    if (!isRaised(this.#context)) return;
     const result = this.#context.raft.changeMembership({ voters, learners, joined, ...change });
     if (result === 'begun') this.#logger.info(`changing the members of the cluster: ${what}`);
   }

@@ -3,12 +3,9 @@ import { asOutput } from '../../shared/model/checks/probe-results.ts';
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { tooFewInstances } from '../../shared/model/drains/refusal.ts';
 import { outsideEnvironments } from '../../shared/model/environment-errors.ts';
-import type { MaintenanceResult } from '../../shared/model/results.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
 import { crossingOf } from '../../shared/replicated/access/environments.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../shared/replicated/drains/guard.ts';
 import { maxServicesOfNode, parseNodeMaintenance } from '../../shared/replicated/drains/node-request.ts';
-import { isLaterStep } from '../../shared/replicated/drains/runs.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type {
   CommandResult,
@@ -16,11 +13,10 @@ import type {
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
 } from '../../shared/replicated/machine.ts';
-import { inService } from '../../shared/replicated/maintenance.ts';
-import type { DrainGuard, Registration } from '../../shared/replicated/records.ts';
+import type { Registration } from '../../shared/replicated/records.ts';
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
 import { asLogged } from '../../state/registry/drains/drain-rows.ts';
-import { instancesOfNode, instancesOfService } from '../../state/registry/drains/drains.ts';
+import { instancesOfNode } from '../../state/registry/drains/drains.ts';
 import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
@@ -42,29 +38,17 @@ export class GuardedDrains {
     this.#writes = writes;
   }
 
-  /**
-   * Returns the command in a form that the cluster's feature level allows.
-   * @throws RegistryError `service_unavailable` if the drain needs the guard, and not all members have it
-   */
-  async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
+  /** Returns the command as it enters the log. Only a drain or a restart is guarded, and has attempts. */
+  attemptOf(command: SetMaintenanceCommand, options: ServedOptions): SetMaintenanceCommand {
     const { min_up, force, restart, run, ...unguarded } = command;
     if (!command.draining && !restart) return unguarded;
-    const arrival = this.#arrival(options);
-    if (!this.#hasGuard || (run && !this.#hasRuns)) await this.#writes.readiness.catchUp(options);
-    const held = { ...unguarded, ...(restart && { restart }), ...this.#runOf(command) };
-    if (this.#hasGuard) return { ...held, ...arrival, ...(min_up ? { min_up } : {}), ...(force && { force }) };
-    if (force) return unguarded;
-    const minimum = command.draining ? this.#minimumFor(command) : 0;
-    if (minimum === 0 && !restart) return unguarded;
-    const guarded = { ...held, ...(minimum > 0 && { min_up: minimum }) };
-    await this.#writes.prepare(
-      guarded,
-      options,
-      minimum > 0
-        ? `A drain of ${command.name} must respect min_up, unless you force it.`
-        : `The cluster cannot guard a restart of ${command.name} yet, unless you force it.`,
-    );
-    return guarded;
+    const guard = {
+      ...(restart && { restart }),
+      ...(run && { run }),
+      ...(min_up ? { min_up } : {}),
+      ...(force && { force }),
+    };
+    return { ...unguarded, ...guard, ...this.#arrival(options) };
   }
 
   /**
@@ -72,8 +56,7 @@ export class GuardedDrains {
    * refusal that the caller then gets from another member must also hold here.
    */
   #arrival({ idempotencyKey }: ServedOptions): DrainAttempt {
-    const { position, appliedIndex } = this.#context.state;
-    return idempotencyKey !== undefined && position.has.drainAttempts ? { arrivedAtIndex: appliedIndex } : {};
+    return idempotencyKey === undefined ? {} : { arrivedAtIndex: this.#context.state.appliedIndex };
   }
 
   /** Sends an attempt, and returns a refusal only if it also holds for all earlier attempts with the same idempotency key. */
@@ -88,38 +71,6 @@ export class GuardedDrains {
     const result = await send();
     rejectOutdatedRefusal(result, caughtUpIndex);
     return result;
-  }
-
-  /** Without the capability `restartRuns`, a restart drains without its run. Its later steps then write nothing, and get this result. */
-  async resultWithoutRun(
-    { name, id, run }: SetMaintenanceCommand,
-    options: ServedOptions,
-  ): Promise<MaintenanceResult | null> {
-    if (!isLaterStep(run) || this.#hasRuns) return null;
-    await this.#writes.readiness.catchUp(options);
-    if (this.#hasRuns) return null;
-    const { catalog, position } = this.#context.state;
-    const { draining, weight } = catalog.find(name, id)?.maintenance ?? inService;
-    return { name, id, draining, weight, revision: position.revision };
-  }
-
-  #runOf({ run }: DrainGuard): Pick<DrainGuard, 'run'> {
-    return run && this.#hasRuns ? { run } : {};
-  }
-
-  get #hasRuns(): boolean {
-    return this.#context.state.position.has.restartRuns;
-  }
-
-  get #hasGuard(): boolean {
-    return this.#context.state.position.has.guardedDrains;
-  }
-
-  #minimumFor({ name, id, min_up = 0 }: SetMaintenanceCommand): number {
-    const { catalog } = this.#context.state;
-    const instance = catalog.find(name, id);
-    if (!instance || !isGuarded(instance)) return 0;
-    return Math.max(min_up, minimumOf(instancesOfService(catalog, name), environmentOf(instance)));
   }
 
   async ofNode(
@@ -138,15 +89,12 @@ export class GuardedDrains {
     let arrival = this.#arrival(options);
     await this.#writes.readiness.catchUp(options);
     const caughtUpIndex = this.#context.state.appliedIndex;
-    await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
-    if (isLaterStep(run) && !this.#hasRuns)
-      return { node, draining, instances: [], revision: this.#context.state.position.revision };
     const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
     const attempt = () => {
       const timeoutMs = untilMs - this.#context.nowMs();
       if (timeoutMs <= 0) throw waitedTooLong();
       return this.#writes.send(
-        { ...write, ...arrival, ...this.#runOf({ run }), services: this.#servicesOf(node, options), actor },
+        { ...write, ...arrival, ...(run && { run }), services: this.#servicesOf(node, options), actor },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
         instanceRequestId({ ...asLogged(write), ...(run && { run }) }, options),

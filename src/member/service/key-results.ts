@@ -71,20 +71,12 @@ function textOf(step: KeyOperation, cause: StepFailure['cause']): string {
   }
 }
 
-/** @param hasQuotaLevel whether the feature level of the cluster has the option `max-keys` and the reserve for locks */
-export function storeIsFull(unit: keyof KeyAmount, quota: KeyAmount, hasQuotaLevel: boolean): RegistryError {
-  const untilUpgrade = hasQuotaLevel
-    ? ''
-    : ' The option max-keys and the reserve for locks work when all members run a release that has them.';
+export function storeIsFull(unit: keyof KeyAmount, quota: KeyAmount): RegistryError {
   const problem =
     unit === 'keys'
       ? `it may have ${quota.keys} keys. Delete keys that are not needed, or raise max-keys on all members.`
       : `its keys may take ${quota.bytes} bytes, a quarter of max-state-bytes. Delete keys that are not needed, or give all members more memory (--max-old-space-size) and raise max-state-bytes if it is set.`;
-  return new RegistryError(
-    'rate_limit_exceeded',
-    `Nothing was written, because the key store is full: ${problem}${untilUpgrade}`,
-    {
-      retryAfterSeconds: 10,
-    },
-  );
+  return new RegistryError('rate_limit_exceeded', `Nothing was written, because the key store is full: ${problem}`, {
+    retryAfterSeconds: 10,
+  });
 }

@@ -6,7 +6,7 @@ const maxChoices = 1_000;
 
 /**
  * Chooses the name for a new instance of a service of Consul. A service stays under the name that it has, because its callers,
- * its minimum and its verdict depend on that name. Members of earlier releases do not look for a distinct name.
+ * its minimum and its verdict depend on that name.
  */
 export class ListedNames {
   readonly #context: MemberContext;
@@ -18,9 +18,9 @@ export class ListedNames {
   }
 
   of(consulName: string): string {
-    const { catalog, rosters, position } = this.#context.state;
+    const { catalog, rosters } = this.#context.state;
     const [native, distinct, spelling] = [nativeName(consulName), distinctName(consulName), consulName.toLowerCase()];
-    if (distinct === undefined || !position.has.hashedNames) return native;
+    if (distinct === undefined) return native;
     if (catalog.service(distinct)) return distinct;
     const listed = catalog.service(native);
     if (listed) {

@@ -13,8 +13,7 @@ import {
   type AuditService,
   auditKeyOf,
 } from '../../shared/model/access/audit-service.ts';
-import { type AuditNote, type AuditReport, isCombinable, isOfClient } from '../../shared/replicated/access/audit.ts';
-import { RegistryError } from '../../shared/replicated/errors.ts';
+import { type AuditNote, type AuditReport, isCombinable } from '../../shared/replicated/access/audit.ts';
 import type { RecordAuditCommand } from '../../shared/replicated/machine.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxAuditCharacters, type StoredAuditEntry } from '../../state/registry/journal/audit-journal.ts';
@@ -64,8 +63,6 @@ export class LocalAudit implements AuditService {
 
   async record(note: AuditNote, isRead: boolean): Promise<void> {
     if (this.#isStopped) return;
-    // Earlier releases would let such entries displace those of admins. The log of this member has the operation.
-    if (isOfClient(note) && !this.#context.state.position.has.clientAudit) return;
     const report = reportOf(note, isRead, Math.floor(this.#context.facilities.clock.wallMs()));
     this.#queue.add(report);
     if (isCombinable(report) && !this.#isPrompt(report)) return;
@@ -74,13 +71,6 @@ export class LocalAudit implements AuditService {
 
   async read({ since, before = Number.POSITIVE_INFINITY, limit = defaultPageSize }: AuditQuery): Promise<AuditPage> {
     await this.#readiness.catchUp({});
-    // An empty list would suggest that nothing has happened.
-    if (!this.#context.state.position.has.audit) {
-      throw new RegistryError(
-        'service_unavailable',
-        "The audit can be read when all members run a release that has it. Until then, each member's log has the operations that the member served.",
-      );
-    }
     const sinceMs = since === undefined ? 0 : Date.parse(since);
     const selected = this.#context.state.audit.filter(({ number, lastMs }) => number < before && lastMs >= sinceMs);
     const entries = selected.slice(-limit).reverse().map(toEntry);
@@ -135,8 +125,7 @@ export class LocalAudit implements AuditService {
       // The loop ends although reports keep arriving, or a flood of refusals would write without a pause.
       for (let left = this.#queue.size; this.#command || (left > 0 && this.#queue.size > 0); ) {
         if (this.#isStopped || this.#context.failure) return;
-        const { has } = this.#context.state.position;
-        if (!this.#readiness.isServing || !has.audit) return this.#retryLater();
+        if (!this.#readiness.isServing) return this.#retryLater();
         if (!this.#command) {
           const reports = this.#queue.take();
           left -= reports.length;

@@ -18,8 +18,6 @@ import type { Registration, RegistrationBody, RegistrationResult } from '../../s
 import { maxTtlSeconds } from '../../shared/replicated/records.ts';
 import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { sealed } from '../../shared/replicated/validation/validation.ts';
-import { withChecksOfLevel } from '../../state/registry/legacy/older-checks.ts';
-import { keptWithStored } from '../../state/registry/legacy/stored-production.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import type { ConfirmedResults } from './confirmed-results.ts';
@@ -78,10 +76,6 @@ export class LocalCompat implements CompatService {
     return this.#listedNames.of(consulName);
   }
 
-  storesExternalNodes(): boolean {
-    return this.#context.state.position.has.externalNodes;
-  }
-
   async register(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {
     const registration = await this.#parseAndVet(body, compat, options);
     this.#logNameWarnings(await this.#parts.registrations.register(registration, body.lease_id, options));
@@ -98,12 +92,7 @@ export class LocalCompat implements CompatService {
     const maximumSeconds = Math.min(2 * policy.maximumSeconds, maxTtlSeconds);
     const wider = { ...policy, minimumSeconds: policy.minimumSeconds / 2, maximumSeconds };
     const parsed = parseRegistration(body, wider, (name) => this.#parts.registrations.makeId(name));
-    // The caller has just read the instance linearizably, so this member knows the current feature level.
-    const { catalog, position } = this.#context.state;
-    const registration = sealed({ ...withChecksOfLevel(parsed, position.featureLevel), compat });
-    // A token that is limited to environments cannot write an instance without one.
-    const kept = options.environments ? registration : keptWithStored(registration, catalog, position.has);
-    return this.#parts.registrations.vet(kept, options);
+    return this.#parts.registrations.vet(sealed({ ...parsed, compat }), options);
   }
 
   async registerHosted({ body, own }: HostedRegistration, options: WriteOptions): Promise<void> {

@@ -7,10 +7,9 @@ import {
 } from '../../shared/model/keys/key-service.ts';
 import type { LongPoll, ServedOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
-import { type KeyOperation, type KeysQuery, maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
+import type { KeyOperation, KeysQuery } from '../../shared/replicated/keys/keys.ts';
 import {
   checkOperations,
-  fitsOlderReleases,
   isOnTree,
   isRead,
   isWrite,
@@ -34,8 +33,6 @@ const reserveForLocks = { any: 0.05, rare: 0.025, short: 0.05 } as const;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
-
-const newerTransaction = `The transaction has more than ${maxOperationsOfOlderReleases} operations or the verb get-or-empty.`;
 
 /** Consul's keys as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
 export class LocalKeys implements KeyService {
@@ -61,11 +58,7 @@ export class LocalKeys implements KeyService {
   get quota(): KeyAmount {
     const { maxKeys = defaultMaxKeys } = this.#context.settings;
     const bytes = Math.floor(this.#parts.quotas.limit.bytes * sharesBesideState.keys);
-    return { keys: this.#hasQuotaLevel ? maxKeys : defaultMaxKeys, bytes };
-  }
-
-  get #hasQuotaLevel(): boolean {
-    return this.#context.state.position.has.keyQuota;
+    return { keys: maxKeys, bytes };
   }
 
   /** The share of the quota that the keys use, by their number or by their memory. */
@@ -95,7 +88,7 @@ export class LocalKeys implements KeyService {
     await this.#reserve(operations.filter(isRead).map(queryOf), options);
     if (!writes) await this.#turn({ key: '', isPrefix: operations.some(isOnTree) }, options);
     const result = writes ? await this.#write(operations, options) : this.#context.state.keys.inspect(operations);
-    if (result.outcome === 'full') throw storeIsFull(result.unit, this.quota, this.#hasQuotaLevel);
+    if (result.outcome === 'full') throw storeIsFull(result.unit, this.quota);
     const stalenessMs = writes ? null : this.#readiness.stalenessMs(options);
     return { ...toTransactionResult(operations, result), ...(stalenessMs !== null && { stalenessMs }) };
   }
@@ -115,14 +108,13 @@ export class LocalKeys implements KeyService {
 
   #commandOf(operations: readonly KeyOperation[]): TransactKeysCommand {
     const { keys, bytes } = this.quota;
-    const reserve = this.#hasQuotaLevel && storesOnlyLocks(operations) ? this.#reserveOfLocks(operations) : 0;
+    const reserve = storesOnlyLocks(operations) ? this.#reserveOfLocks(operations) : 0;
     const quota = { keys: keys + Math.ceil(keys * reserve), bytes: bytes + Math.ceil(bytes * reserve) };
     return { type: 'transact-keys', operations, quota };
   }
 
   #reserveOfLocks(operations: readonly KeyOperation[]): number {
-    const { sessions, position } = this.#context.state;
-    if (!position.has.sessionReserves) return reserveForLocks.any;
+    const { sessions } = this.#context.state;
     const shares = sessionIdsIn(operations).map((id) => {
       const lease = sessions.find(id);
       const reserves = lease ? sessions.reserves.forKeysOf(lease.session) : [];
@@ -132,12 +124,10 @@ export class LocalKeys implements KeyService {
   }
 
   async #write(operations: readonly KeyOperation[], options: ServedOptions): Promise<KeysResult> {
-    const feature = fitsOlderReleases(operations) ? undefined : newerTransaction;
-    await this.#writes.prepare(this.#commandOf(operations), options, feature);
+    await this.#writes.prepare(this.#commandOf(operations), options);
     // The reserve depends on the session, which another member may have created a moment ago.
     const isUnknown = (id: string) => !this.#context.state.sessions.find(id);
     if (sessionIdsIn(operations).some(isUnknown) && this.fullness >= 1) await this.#readiness.catchUp(options);
-    // The quota depends on the feature level, which this member may have learned only now.
     const command = this.#commandOf(operations);
     return this.#writes.send(command, ['keys'], options, keysRequestId(command, options));
   }

@@ -15,7 +15,6 @@ import {
   parseSourceKey,
   withoutRefused,
 } from '../../shared/model/validation/source-requests.ts';
-import { isFurther } from '../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { CommandResult } from '../../shared/replicated/machine.ts';
 import { isRenewal, type SourceCommand } from '../../shared/replicated/sources/source-commands.ts';
@@ -82,8 +81,7 @@ export class LocalSources implements SourceService {
     if (name === this.#context.settings.datacenter && this.#context.state.copies.of(name))
       throw sourceError(name, { type: 'source-refused', cause: 'lease-ended' });
     const refused: ItemRefusal[] = [];
-    const put = await this.#storable(change.put, options, refused);
-    const puts = withoutRefused(put, (each) => putOfInstance(name, each), refused);
+    const puts = withoutRefused(change.put, (each) => putOfInstance(name, each), refused);
     const quota = this.#parts.quotas.limit;
     const command = {
       type: 'change-source',
@@ -100,7 +98,7 @@ export class LocalSources implements SourceService {
       environments,
     } as const;
     // A remembered result would renew nothing, so a mere renewal ignores the idempotency key.
-    const requestId = isRenewal(command) ? undefined : sourceRequestId({ ...change, put }, options);
+    const requestId = isRenewal(command) ? undefined : sourceRequestId(change, options);
     const result = await this.#write(command, 'source-changed', options, requestId);
     for (const item of result.refused) {
       const moved =
@@ -131,22 +129,6 @@ export class LocalSources implements SourceService {
     };
   }
 
-  /** Omits the instances that need a higher feature level, and adds them to `refused`. The holder sends them again later. */
-  async #storable(
-    put: ValidChange['put'],
-    options: ServedOptions,
-    refused: ItemRefusal[],
-  ): Promise<ValidChange['put']> {
-    const isTooNew = ({ metadata }: ValidChange['put'][number]) =>
-      !this.#context.state.position.has.furtherEnvironments && isFurther(metadata?.environment);
-    if (!put.some(isTooNew)) return put;
-    if (!this.#readiness.isServing) await this.#readiness.untilServing(options);
-    await this.#readiness.catchUp(options);
-    const message = 'A further environment works when all members run a release that has it. Upgrade all members.';
-    for (const { name, id } of put.filter(isTooNew)) refused.push({ name, id, error: 'service_unavailable', message });
-    return put.filter((each) => !isTooNew(each));
-  }
-
   /** @param type the type of the result that the command has unless it is refused */
   async #write<Type extends CommandResult['type']>(
     command: SourceCommand,
@@ -157,7 +139,7 @@ export class LocalSources implements SourceService {
     const types: readonly CommandResult['type'][] = [type, 'done', 'source-refused'];
     let result = await this.#writes.send(command, types, options, requestId);
     // A large remote source changes in several entries, so that local heartbeats can come between them.
-    while (result.type === 'done' && this.#context.state.position.has.sources) {
+    while (result.type === 'done') {
       try {
         result = await this.#writes.sendAgain(command, types, options, requestId);
         if (result.type === 'source-refused') throw sourceError(command.name, result, options.environments);

@@ -6,7 +6,7 @@ import type { RefusalRecord } from '../../projections/history/refusal-record.ts'
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';
-import { adviceOf, type Finding } from '../../shared/model/advice/findings.ts';
+import { adviceOf, type Finding, has } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import { type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../shared/model/figures.ts';
 import type { WatcherRecord } from '../../shared/model/overview.ts';
@@ -20,13 +20,13 @@ import type {
   Watcher,
 } from '../../shared/model/service.ts';
 import { type Endpoint, endpointOf } from '../../shared/replicated/endpoints.ts';
-import { latestLevel } from '../../shared/replicated/feature-levels.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { restorePauseMs } from '../../state/registry/locks/locks.ts';
 import { hashInSlices } from '../../state/registry/snapshot.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
+import { supportedLevelOf } from '../context/running-level.ts';
 import { normalLeaseClock } from '../leases/lease-clock-monitor.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import type { Quotas } from '../log/quotas.ts';
@@ -243,7 +243,7 @@ export class LocalCluster implements ClusterService, Reports {
       cutOff: !isUpToDate(replica.caughtUpAtMs ?? this.#startedMs, this.#context.nowMs()),
       unconnected: memberIds(raft.membership).filter((id) => facilities.transport.problemWith(id) !== null),
       diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < snapshots.reserveBytes,
-      featureLevel: settings.featureLevel ?? latestLevel,
+      featureLevel: supportedLevelOf(settings),
       optionDigests: settings.optionDigests ?? [],
       failovers: this.#recent(this.#failoversAtMs).length,
       restarting: this.#reports.others.flatMap(([id, { restartsAtMs }]) =>
@@ -404,7 +404,8 @@ export class LocalCluster implements ClusterService, Reports {
     const findings = rejoins && alerts.length === 0 ? [finding('rejoining-without-vote', [self])] : alerts;
     const reason = adviceOf(findings);
     const fault = outageIn(situation) ?? hangingDisk(situation);
-    const isHealthy = this.#parts.founding.isServing && !this.drained && !rejoins && fault === null;
+    const isServing = this.#parts.founding.isServing && !has(findings, 'level-too-low');
+    const isHealthy = isServing && !this.drained && !rejoins && fault === null;
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',
       ...(reason === null ? {} : { reason, findings }),

@@ -11,7 +11,7 @@ import {
   owningNodeOf,
   owningNodeOfSession,
 } from '../../shared/replicated/access/node-limits.ts';
-import { type Capabilities, capabilitiesAt, firstLevel } from '../../shared/replicated/feature-levels.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { KeyEntry, KeyOperation } from '../../shared/replicated/keys/keys.ts';
 import { isOnTree, isWrite } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
@@ -63,12 +63,12 @@ export function limitInLog({ type }: Command, { node, isOfToken, creator }: Node
 }
 
 /** Applies the rule for the requests that the agent of `node` has forwarded. */
-export function crossingToLiveNode(
+function crossingToLiveNode(
   command: Command,
   node: string,
   catalog: ReadonlyCatalog,
   sessions: ReadonlySessionTable,
-  has = capabilitiesAt(firstLevel),
+  has: Capabilities,
 ): NodeCrossing | null {
   return firstOf(nodesChangedBy(command, catalog, sessions, has), (other) => {
     if (other === undefined || other.toLowerCase() === node) return null;

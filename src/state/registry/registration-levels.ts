@@ -14,7 +14,7 @@ export function levelOfRegistration(registration: Registration): number {
   return registration.checks ? Math.max(level, ...registration.checks.map(levelOfCheck)) : level;
 }
 
-export function levelOfCheck(check: Check): number {
+function levelOfCheck(check: Check): number {
   const levels = (Object.keys(check) as (keyof Check)[]).map((name) => levelOfCheckField[name]);
   return Math.max(...levels, isProbed(check) && check.timeout > check.interval ? levelFor.extendedChecks : 0);
 }

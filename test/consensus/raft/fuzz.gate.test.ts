@@ -37,7 +37,7 @@ class FuzzRun {
         maxBytesPerAppend: 40,
         maxInflightAppends: 3,
         maxInflightBytes: 120,
-        maxUnsyncedBytes: () => (seed % 3) * 2_000,
+        maxUnsyncedBytes: (seed % 3) * 2_000,
       },
     });
     for (const member of this.cluster.members.values()) member.writesAtOnce = false;

@@ -10,7 +10,7 @@ function hangingFollower() {
   const member = new SimulatedMember(
     'b',
     restored(),
-    { maxUnsyncedBytes: () => 35_000 },
+    { maxUnsyncedBytes: 35_000 },
     { sent: (each) => sent.push(each) },
   );
   member.writesAtOnce = false;

@@ -88,20 +88,17 @@ test('a new cluster responds at once to the indexes of its predecessor, and to h
   await expectToBeOutdated([2 ** 40, 2 ** 40]);
 });
 
-test('the indexes of an existing cluster fall neither in a rolling upgrade nor in a restore', async () => {
+test('the indexes of an existing cluster fall neither in an upgrade nor in a restore', async () => {
   const foundedAtMs = clock.wallMs();
   await found(10);
   let seen = await change('blue');
   expect(Math.min(...seen)).toBeGreaterThan(foundedAtMs);
   const older = await backUp();
-  for (const id of ids) {
-    await run(cluster.stop(id));
-    cluster.settingsOf.delete(id);
-    await run(cluster.start(id));
-    expect(await indexes([], id)).toEqual(seen);
-  }
+  await run(cluster.stop());
+  cluster.settingsOf.clear();
+  await run(cluster.start());
   await clock.until(() => cluster.member('a').featureLevel > 10, 'the next feature level');
-  expect(await indexes()).toEqual(seen);
+  for (const [at, index] of (await indexes()).entries()) expect(index).toBeGreaterThanOrEqual(seen[at] as number);
   for (const backup of [await backUp(), older]) {
     seen = await change('red');
     await restore(backup);

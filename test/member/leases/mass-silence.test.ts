@@ -83,12 +83,6 @@ test.each([
   expect(hosts.states()[state]).toBe(silent);
 });
 
-test('a cluster at an earlier feature level knows no mass silence', () => {
-  const hosts = new Hosts(600, 6, levelFor.massSilence - 1);
-  hosts.hear([], 31);
-  expect([hosts.states(), hosts.silences]).toEqual([{ unhealthy: 6 }, []]);
-});
-
 test('hosts that died one after another are no mass silence, even after a restart of the registry', () => {
   const hosts = new Hosts(600, 0);
   for (const host of upTo(7)) hosts.addAgent(host);

@@ -17,13 +17,13 @@ const session = {
 };
 
 /** Starts three simulated members, and gives the follower `slow` a disk that needs `latencyMs` for each write. */
-async function cluster(latencyMs: number, featureLevel?: number) {
+async function cluster(latencyMs: number) {
   const scenario = withLongTicks(scenarioOf(1));
   const limits = { maxPendingWrites: 1_000, requestTimeoutMs: 5_000, snapshotEveryEntries: 10 };
   const settings = { ...scenario.settings, ...limits };
   const world = new SimulatedWorld(null);
   const operated = new Hosts(world, new SimulatedRandom('slow'), { ...scenario, settings });
-  const hosts = ids.map((id) => Object.assign(operated.add(id), { featureLevel }));
+  const hosts = ids.map((id) => operated.add(id));
   for (const host of hosts) operated.start(host, ids);
   await operated.expectToServe(hosts, 'after the founding');
   await operated.pass(3);
@@ -134,13 +134,5 @@ describe('a follower that runs ahead of its disk', () => {
     await operated.pass(12);
     expect(world.violation).toBeNull();
     expect(slow.member?.status().snapshotIndex).toBeGreaterThan(0);
-  });
-
-  test('waits for its disk while an earlier release may be a member', async () => {
-    const { operated, slow } = await cluster(hangingMs, 10);
-    await operated.pass(2);
-    const { appliedIndex, stableIndex, commitIndex = 0 } = slow.member?.status() ?? {};
-    expect(appliedIndex).toBe(stableIndex);
-    expect(appliedIndex).toBeLessThan(commitIndex);
   });
 });

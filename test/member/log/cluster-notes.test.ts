@@ -3,7 +3,6 @@ import type { HistoryQuery } from '../../../src/shared/model/history.ts';
 import type { AnyWatchEvent } from '../../../src/shared/model/results.ts';
 import type { ClusterWatchQuery } from '../../../src/shared/model/service.ts';
 import type { ClusterEvent } from '../../../src/shared/replicated/causes/cluster-events.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -165,28 +164,6 @@ test('only a long poll that asks for the events ends with one', async () => {
   await handOver();
   await clock.pass(200);
   expect(ended).toEqual([true]);
-});
-
-test('until the last member is upgraded, writes succeed without their reasons, and no event is recorded', async () => {
-  cluster.settingsOf.set('c', { featureLevel: levelFor.reasons - 1 });
-  await start();
-  const reasons = async () => {
-    await register('one');
-    await done(registry().setMaintenance({ name: 'svc', id: 'one', draining: true, reason: 'kernel update' }));
-    await done(registry().deregister({ name: 'svc', id: 'one', reason: 'exit code 7' }));
-    return (await page({ limit: 2 }, 'c')).changes.map(({ reason }) => reason);
-  };
-  await handOver();
-  expect(await reasons()).toEqual([undefined, undefined]);
-  expect(await events()).toEqual([]);
-
-  await done(cluster.stop('c'));
-  cluster.settingsOf.delete('c');
-  await start('c');
-  await clock.until(() => cluster.member('a').featureLevel >= levelFor.reasons, 'the new level');
-  expect(await reasons()).toEqual(['exit code 7', 'kernel update']);
-  await clock.pass(1_100);
-  expect((await types()).filter((type) => type !== 'leader_changed')).toEqual([]);
 });
 
 test("the history names who reported the result of a check through Consul's API", async () => {

@@ -1,6 +1,7 @@
 import type { AddressInfo } from 'node:net';
 import { status } from '@grpc/grpc-js';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Persistence } from '../../../src/consensus/raft/persistence.ts';
 import { createRestServer } from '../../../src/server/api/rest/server.ts';
 import { apisOf, serveDns } from '../../server/api/dns/dns-member.ts';
 import { grpcInstance, serveXds } from '../../server/api/xds/xds-client.ts';
@@ -8,15 +9,17 @@ import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, type MemoryDisk } from '../memory-cluster.ts';
 import { withholdLog } from '../withhold-log.ts';
 
-/** At this level, a follower applies only the entries that it has stored. */
-const waitingForDisk = { featureLevel: 10 };
 const stale = { consistency: 'stale' } as const;
 const refusal = { code: 'service_unavailable', message: expect.stringContaining('is far behind') };
 
 /** A cluster in which `web` has one instance. The tests disturb the follower `member`. */
-async function runningCluster(settings: { featureLevel?: number } = {}) {
+async function runningCluster({ waitsForDisk = false } = {}) {
   const clock = new HandClock();
-  const cluster = new MemoryCluster(settings, clock);
+  const cluster = new MemoryCluster({}, clock);
+  // A follower that has no memory left for unstored entries applies only the entries that it has stored.
+  const runsAhead = vi.spyOn(Persistence.prototype, 'runsAhead');
+  if (waitsForDisk) runsAhead.mockReturnValue(false);
+  onTestFinished(() => runsAhead.mockRestore());
   const during = <T>(work: Promise<T>) => clock.during(work, 'a call', 3_600_000);
   const pass = (durationMs: number) => clock.pass(durationMs, 10);
   await cluster.start();
@@ -112,7 +115,7 @@ test('a member that is cut off keeps answering, even while it catches up afterwa
 });
 
 test('a member that is far behind answers again when the cluster stops working', async () => {
-  const { cluster, leader, disk, during, pass, register, count } = await runningCluster(waitingForDisk);
+  const { cluster, leader, disk, during, pass, register, count } = await runningCluster({ waitsForDisk: true });
   onTestFinished(disk.gate().open);
   await register(2);
   await pass(12_500);
@@ -123,7 +126,7 @@ test('a member that is far behind answers again when the cluster stops working',
 });
 
 test('a member that is always a few seconds behind keeps answering', async () => {
-  const { clock, disk, pass, register, count } = await runningCluster(waitingForDisk);
+  const { clock, disk, pass, register, count } = await runningCluster({ waitsForDisk: true });
   disk.beforeWrite = () => new Promise((resolve) => clock.after(3_000, resolve));
   for (let registered = 2; registered < 20; registered++) {
     await register(registered);
@@ -133,7 +136,7 @@ test('a member that is always a few seconds behind keeps answering', async () =>
 });
 
 test('a member stays far behind while its lag swings around the limit', async () => {
-  const { clock, disk, pass, register, count } = await runningCluster(waitingForDisk);
+  const { clock, disk, pass, register, count } = await runningCluster({ waitsForDisk: true });
   disk.beforeWrite = () => new Promise((resolve) => clock.after(7_000, resolve));
   let outcomes = '';
   for (let port = 2; port < 26; port++) {

@@ -3,12 +3,12 @@ import type { Entry, ProposalRefusal, Role } from '../../../src/consensus/raft/t
 import type { ForwardedCommand } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { raisedState } from '../raised-state.ts';
 import { testContext, testReports } from '../test-context.ts';
 
 function write(requestId: string, command?: Command): ForwardedCommand {
@@ -33,7 +33,7 @@ class Core {
   log: Entry[] = [];
   blocks = 0;
   readonly reports = { ...testReports() };
-  readonly state = emptyState();
+  readonly state = raisedState();
   nowMs = 0;
   readonly rejected: [to: string, requestIds: readonly string[]][] = [];
   readonly context = testContext({

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -51,16 +51,6 @@ test('the level rises when the last member was upgraded, and not while it is sto
   await haveLevel(newer);
 });
 
-test('a member that lost its data during the upgrade does not prevent the level that it needs to rejoin', async () => {
-  await start(levelFor.memberRoles - 1, ...ids);
-  await write(1);
-  await done(cluster.stop());
-  cluster.disks.set('c', new MemoryDisk());
-  cluster.settingsOf.set('c', { rejoins: true });
-  await start(levelFor.memberRoles, ...ids);
-  await haveLevel(levelFor.memberRoles);
-});
-
 test('a member whose release is too old for the log stops, explains what to do, and continues after the upgrade', async () => {
   await start(newer, ...ids);
   await write(1);
@@ -110,18 +100,4 @@ test('an older member that joins a cluster of one gets no vote until it is upgra
   cluster.settingsOf.set('b', { featureLevel: newer, joins: true });
   await done(cluster.startWith(['a', 'b'], 'b'));
   await clock.until(() => cluster.member('a').status().membership.voters.length === 2, 'the vote of b');
-});
-
-test('a command of a later level is rejected with what to do, until all members know it', async () => {
-  await start(4, 'c');
-  await start(latestLevel, 'a', 'b');
-  await write(1);
-  const drain = () => done(cluster.member('a').registry.setMaintenance({ name: 'svc', id: 'i0', draining: true }));
-  await expect(drain()).rejects.toThrow(
-    'This feature works when all members run a release that has it. Upgrade and start c.',
-  );
-  await done(cluster.stop('c'));
-  await start(latestLevel, 'c');
-  await haveLevel(latestLevel);
-  expect(await drain()).toMatchObject({ draining: true, weight: 100 });
 });

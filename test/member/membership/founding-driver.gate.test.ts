@@ -4,8 +4,10 @@ import { initialMembership } from '../../../src/consensus/raft/membership.ts';
 import type { OpenedStorage, Storage } from '../../../src/consensus/storage/storage.ts';
 import type { ConnectionProblem, Transport } from '../../../src/consensus/transport/transport.ts';
 import { FoundingDriver } from '../../../src/member/membership/founding-driver.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { codesOf } from '../../shared/model/advice/codes.ts';
+import { raisedState } from '../raised-state.ts';
 import type { ContextOverrides } from '../test-context.ts';
 import { testContext, testReports } from '../test-context.ts';
 
@@ -18,6 +20,7 @@ const founders = [
 function driverOf(overrides: ContextOverrides = {}, transport: Partial<Transport> = {}, hears = () => true) {
   const context = testContext({
     nowMs: () => 0,
+    state: raisedState(),
     ...overrides,
     settings: { initialVoters: ['a', 'b'], raftHeartbeatMs: 100, ...overrides.settings },
     facilities: {
@@ -119,6 +122,7 @@ test('adds no member that has the data of another cluster, such as one that retu
     founded: false,
     restored: false,
     joins: true,
+    featureLevel: latestLevel,
   } as const;
   for (const [id, itsFounders] of Object.entries({ c: [{ id: 'a', incarnation: 'old' }], d: [], e: founders })) {
     const says = { ...introduction, founders: itsFounders, address: `${id}:1`, membership, appliedIndex: 1 };
@@ -152,7 +156,12 @@ test('a member that joins does not log that the cluster is founded', async () =>
   const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
   const membership = { ...initialMembership(['a', 'b']), learners: ['d'], joined };
   const introduction = { type: 'introduction', configured: ['a', 'b'], founders, founded: true, joins: false } as const;
-  driver.receive('a', 'a1', { ...introduction, address: 'a:1', membership, appliedIndex: 9 }, '');
+  driver.receive(
+    'a',
+    'a1',
+    { ...introduction, featureLevel: latestLevel, address: 'a:1', membership, appliedIndex: 9 },
+    '',
+  );
   await vi.waitFor(() => expect(wake).toHaveBeenCalled(), patienceMs);
   expect(info.mock.calls.map(([, message]) => message)).toEqual(['joining an existing cluster']);
 });

@@ -5,17 +5,17 @@ import { decodeMember, encodeMember, format, memberPath } from '../../../src/con
 import { decodeBatch, encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
 import type { Introduction, PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { MembershipKeeper, memberRoleOf } from '../../../src/member/membership/membership-keeper.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { membership } from '../../consensus/raft/harness/fixtures.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
+import { raisedState } from '../raised-state.ts';
 import { testContext, testReports } from '../test-context.ts';
 
 const joiner = (id: string, role?: LearnerRole): JoinedMember => ({ id, incarnation: 'new', address: `${id}:1`, role });
 
 /** The leader a of the founders a, b and c. Its changes are complete at once. */
 function leading(...joining: readonly JoinedMember[]) {
-  const state = { term: 1, hasRoles: true, silent: [] as string[], hanging: '', members: membership({ voters: ids }) };
+  const state = { term: 1, silent: [] as string[], hanging: '', members: membership({ voters: ids }) };
   const replaces = new Map<string, string>();
   let lastIndex = 9;
   const status = () => {
@@ -44,13 +44,11 @@ function leading(...joining: readonly JoinedMember[]) {
     return 'begun' as const;
   };
   const context = testContext({
+    state: raisedState(),
     settings: { replaceAfterMs: 10_000 },
     raft: { status, changeMembership, transferLeadership: vi.fn() },
     propose: () => void lastIndex++,
   });
-  vi.spyOn(context.state.position, 'featureLevel', 'get').mockImplementation(
-    () => levelFor.memberRoles - (state.hasRoles ? 0 : 1),
-  );
   const keeper = new MembershipKeeper(context, {
     reports: testReports({ replacedBy: (id) => replaces.get(id) ?? '' }),
     founding: { founders: ids.map((id) => ({ id, incarnation: 'old' })) },
@@ -95,10 +93,8 @@ describe('a standby', () => {
     expect(pass(5)).toBe('abs');
   });
 
-  test('is not added by a cluster with older releases, and neither is an unknown role', () => {
-    const { keeper, state } = leading(joiner('x', 'returning'), joiner('y', 'king' as LearnerRole));
-    state.hasRoles = false;
-    keeper.join(joiner('s', 'standby'));
+  test('is not added with an unknown role', () => {
+    const { state } = leading(joiner('x', 'returning'), joiner('y', 'king' as LearnerRole));
     expect(state.members.learners).toEqual([]);
   });
 

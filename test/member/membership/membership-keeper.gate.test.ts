@@ -8,7 +8,7 @@ import {
   memberRoleOf,
   uselessReplacement,
 } from '../../../src/member/membership/membership-keeper.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { raisedState } from '../raised-state.ts';
 import { testContext, testReports } from '../test-context.ts';
 
 /** The keeper of the leader `a`. The other voters have the whole log, unless `peers` says otherwise. */
@@ -28,9 +28,8 @@ function leading(
     transferLeadership: vi.fn(),
   };
   const propose = vi.fn();
-  const context = testContext({ raft: core, propose });
+  const context = testContext({ state: raisedState(), raft: core, propose });
   const { logger } = context.facilities;
-  vi.spyOn(context.state.position, 'featureLevel', 'get').mockReturnValue(levelFor.memberRoles);
   const keeper = new MembershipKeeper(context, {
     reports: testReports(reports),
     founding: { founders },

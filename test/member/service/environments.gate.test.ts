@@ -157,16 +157,6 @@ test('the member itself still updates an instance that a limited token has regis
   expect(updated.metadata).toEqual({ environment: 'staging', mcp_tool_count: 3 });
 });
 
-test('below feature level 9, a limited write does not reach the log', async () => {
-  const world = new RegistryWorld();
-  await world.registry.register(plain('staging'));
-  world.checkLevel = () => {
-    throw new RegistryError('service_unavailable', 'Upgrade.');
-  };
-  await expect(world.registry.deregister(key, staging)).rejects.toThrow('Upgrade.');
-  expect(instanceIn(world)).toBeDefined();
-});
-
 describe('a token', () => {
   test.each([
     [{ write: ['a', 'b'] }, 7, 'write a, b'],

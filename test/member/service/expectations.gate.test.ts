@@ -2,10 +2,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { HandClock } from '../hand-clock.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
-async function started(levelOfC?: number) {
+async function started() {
   const clock = new HandClock();
   const cluster = new MemoryCluster({}, clock);
-  if (levelOfC) cluster.settingsOf.set('c', { featureLevel: levelOfC });
   const done = <T>(call: Promise<T>) => clock.during(call, 'a call');
   await done(cluster.start());
   onTestFinished(() => done(cluster.stop()));
@@ -15,11 +14,6 @@ async function started(levelOfC?: number) {
   await clock.pass(2_100);
   return { clock, done, at };
 }
-
-test('expect names the member that must be upgraded first', async () => {
-  const { done, at } = await started(11);
-  await expect(done(at('a').expect({ name: 'web', count: 1 }))).rejects.toThrow(/expected number.*Upgrade and start c/);
-});
 
 test('expect ends a long poll of the catalog at another member, without a new revision', async () => {
   const { clock, done, at } = await started();

@@ -37,18 +37,15 @@ test("a new name in Consul's API moves an id only as a registration with the sam
   expect(await listed()).toBe('web');
 });
 
-test.each([
-  [14, []],
-  [13, [{ id: 'k8s-b', error: 'service_unavailable' }]],
-])('at feature level %s, a preview does not keep a source from listing the others', async (featureLevel, refused) => {
-  const { member, stop } = await startMember(undefined, undefined, {}, { featureLevel });
+test('a source lists an instance of a preview beside the others', async () => {
+  const { member, stop } = await startMember();
   onTestFinished(stop);
   const { lease_id } = await member.sources.open({ name: 'k8s', kind: 'kubernetes', holder_id: '0123456789abcdef' });
   const put = Object.entries({ 'k8s-a': 'staging', 'k8s-b': preview }).map(([id, environment]) => ({
     ...{ name: 'web', id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata: { environment } },
   }));
-  expect(await member.sources.change({ name: 'k8s', lease_id, put })).toMatchObject({ refused });
-  expect((await member.registry.getInstances('web', {})).value).toHaveLength(2 - refused.length);
+  expect(await member.sources.change({ name: 'k8s', lease_id, put })).toMatchObject({ refused: [] });
+  expect((await member.registry.getInstances('web', {})).value).toHaveLength(2);
 });
 
 test('simultaneous registrations cannot pass the limit of further environments', async () => {
@@ -86,14 +83,6 @@ test.each([
     expect(registry.callReports.from(caller)).toHaveLength(Number(counts));
   },
 );
-
-test('a cluster below the feature level refuses a further environment', async () => {
-  const older = await startMember(undefined, undefined, {}, { featureLevel: 13 });
-  onTestFinished(() => older.stop());
-  const registerIn = (environment: string) => older.register('web', 'a', '127.0.0.1:80', { metadata: { environment } });
-  await expect(registerIn('staging-qa')).rejects.toThrow('works when all members run a release that has it');
-  expect(await registerIn('staging')).toMatchObject({ created: true });
-});
 
 test('the mark of serve can have the longest name of an environment', () => {
   const mark = servedAs('billing', `${'1'.repeat(52)}-on-staging`);

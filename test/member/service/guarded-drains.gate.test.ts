@@ -8,11 +8,9 @@ import { withholdLog } from '../withhold-log.ts';
 
 const tooFew = { code: 'too_few_instances' };
 
-/** @param older the member that runs an earlier release, by default one without the guard */
-async function started(older?: string, featureLevel = 9) {
+async function started() {
   const clock = new HandClock();
   const cluster = new MemoryCluster({}, clock);
-  if (older) cluster.settingsOf.set(older, { featureLevel });
   const done = <T>(call: Promise<T>) => clock.during(call, 'a call');
   await done(cluster.start());
   onTestFinished(() => done(cluster.stop()));
@@ -108,38 +106,6 @@ test('after a restart of the registry, drains wait until enough instances have r
   await expect(drain('a')).rejects.toMatchObject({ ...tooFew, details: { not_counting: [{ why: 'unknown' }] } });
   await done(at().heartbeat({ name: 'billing', id: 'b' }));
   expect(await drain('a')).toMatchObject({ draining: true });
-});
-
-test('until all members are upgraded, a drain that needs the guard fails', async () => {
-  const { clock, cluster, done, at, register, drain, drainNode, drained } = await started('c');
-  for (const id of ['a', 'b', 'c']) await register(id, { min_up: 1 });
-  await register('free', { environment: 'development' });
-  // Without a time to retry, a gRPC client reports that no member has responded.
-  const upgrade = {
-    code: 'service_unavailable',
-    retryAfterSeconds: 1,
-    message: expect.stringContaining('Upgrade and start c'),
-  };
-  await clock.pass(2_100);
-  await expect(drain('a')).rejects.toMatchObject(upgrade);
-  await expect(drain('free', { min_up: 1 })).rejects.toMatchObject(upgrade);
-  await expect(done(at().compat.drain({ name: 'billing', id: 'a' }, 'repair', {}))).rejects.toMatchObject(upgrade);
-  await expect(drainNode('db-1')).rejects.toMatchObject(upgrade);
-  await expect(drain('free', { restart: true })).rejects.toMatchObject(upgrade);
-  expect(await drained()).toEqual([]);
-
-  await drain('free');
-  await drain('a', { force: true, min_up: 9, restart: true });
-  await drain('a', { min_up: 9 });
-  await drain('b', { draining: false, min_up: 9 });
-  expect(await drained('c')).toMatchObject([{ id: 'a' }, { id: 'free' }]);
-
-  await done(cluster.stop('c'));
-  cluster.settingsOf.clear();
-  await done(cluster.start('c'));
-  await clock.until(() => cluster.member('a').featureLevel >= 10, 'the new level');
-  await drain('b');
-  await expect(drain('c')).rejects.toMatchObject(tooFew);
 });
 
 const service = (Name: string, Meta = {}) => ({ Name, Port: 80, Meta });
@@ -286,31 +252,30 @@ test('another write does not wait for a flood of drains of a node', async () => 
 });
 
 // A cluster at level 10 cannot remember the refusal, so there the caller must not get one.
-test.each([
-  { what: 'an instance', older: undefined, code: tooFew.code, left: 0 },
-  { what: 'a node', older: undefined, code: tooFew.code, left: 0 },
-  { what: 'an instance', older: 'a', code: 'outcome_unknown', left: 1 },
-])('a drain of $what that a lagging member sends twice has one outcome: $code', async ({ what, older, code, left }) => {
-  const { clock, cluster, done, at, register, drain, drained, host } = await started(older, 10);
-  await done(cluster.member('a').transferLeader('a'));
-  const key = await host('h1', { Name: 'billing', Port: 80 });
-  await register('other', { min_up: 1 });
-  await drain('other');
-  await drained('c');
-  const release = withholdLog(cluster, 'c');
-  const sent =
-    what === 'a node'
-      ? at('c').setNodeMaintenance({ node: 'h1', draining: true })
-      : at('c').setMaintenance({ ...key, draining: true });
-  const response = sent.catch((error) => error);
-  await clock.pass(100);
-  await drain('other', { draining: false });
-  await done(cluster.member('a').transferLeader('b'));
-  await clock.pass(200);
-  release();
-  expect(await done(response)).toMatchObject({ code });
-  expect(await drained()).toHaveLength(left);
-});
+test.each(['an instance', 'a node'])(
+  'a drain of %s that a lagging member sends twice has one outcome',
+  async (what) => {
+    const { clock, cluster, done, at, register, drain, drained, host } = await started();
+    await done(cluster.member('a').transferLeader('a'));
+    const key = await host('h1', { Name: 'billing', Port: 80 });
+    await register('other', { min_up: 1 });
+    await drain('other');
+    await drained('c');
+    const release = withholdLog(cluster, 'c');
+    const sent =
+      what === 'a node'
+        ? at('c').setNodeMaintenance({ node: 'h1', draining: true })
+        : at('c').setMaintenance({ ...key, draining: true });
+    const response = sent.catch((error) => error);
+    await clock.pass(100);
+    await drain('other', { draining: false });
+    await done(cluster.member('a').transferLeader('b'));
+    await clock.pass(200);
+    release();
+    expect(await done(response)).toMatchObject(tooFew);
+    expect(await drained()).toEqual([]);
+  },
+);
 
 test('a drain that its caller has repeated at another member has one outcome', async () => {
   const { clock, cluster, done, at, register, drain, drained } = await started();
@@ -332,20 +297,6 @@ test('a drain that its caller has repeated at another member has one outcome', a
   await done(abandoned);
   expect(await drained()).toEqual([]);
   expect(await drain('x', {}, options)).toMatchObject({ draining: true });
-});
-
-test('while a member has level 10, a restart drains without its run, and a renewal begins no drain', async () => {
-  const { register, host, drain, drainNode, drained } = await started('c', 10);
-  await register('one');
-  await host('db-1', null);
-  for (const [step, count] of [
-    ['renew', 0],
-    ['begin', 2],
-  ] as const) {
-    await drain('one', { restart: true, run: { id: 'run', step } });
-    await drainNode('db-1', { restart: true, run: { id: 'run', step } });
-    expect(await drained('c')).toHaveLength(count);
-  }
 });
 
 test("the end of Consul's maintenance does not end the drain of a run", async () => {

@@ -85,20 +85,6 @@ test('a leader that stops writes what it has counted', async () => {
   expect((await read(follower)).entries).toMatchObject([{ ...refusal, count: 3 }]);
 });
 
-test('below feature level 9, entries wait, and refusals do not take the room of changes', async () => {
-  const { clock, cluster, follower, read, record } = await started({ featureLevel: 8 });
-  for (let each = 0; each < 2_000; each++)
-    void cluster.member(follower).audit.record({ ...refusal, target: `t${each}` }, false);
-  await record(follower, change);
-  await expect(read(follower)).rejects.toThrow('when all members run a release that has it');
-  await clock.during(cluster.stop('c'), 'the stop');
-  cluster.settingsOf.clear();
-  await clock.during(cluster.start('c'), 'the upgrade');
-  await clock.until(() => cluster.member(follower).featureLevel >= 9, 'the new level');
-  await clock.pass(1_000, 25);
-  expect((await read(follower)).entries[0]).toMatchObject(change);
-});
-
 test('a program that deletes many folders takes few entries of the log, and hides no other caller', async () => {
   const { clock, cluster, leader, read } = await started();
   const { audit } = cluster.member(leader);
@@ -115,10 +101,4 @@ test('a program that deletes many folders takes few entries of the log, and hide
   expect(latest).toMatchObject({ identity: 'ops', target: 'config/' });
   expect(ofVault[0]).toMatchObject({ identity: 'vault', target: various });
   expect(ofVault.reduce((sum, { count }) => sum + count, 0)).toBe(1_000);
-});
-
-test('below feature level 10, the audit has no operations of clients', async () => {
-  const { leader, read, record } = await started({ featureLevel: 9 });
-  for (const operation of ['revoke-lock', 'delete-keys', 'drain']) await record(leader, { ...change, operation });
-  expect((await read()).entries).toMatchObject([change]);
 });

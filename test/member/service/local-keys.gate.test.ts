@@ -150,13 +150,12 @@ test.each([
 });
 
 test.each([
-  { featureLevel: 14, ttlSeconds: 43_200, stored: 126, withoutTtl: false, short: false },
-  { featureLevel: 15, ttlSeconds: 43_200, stored: 126, withoutTtl: true, short: true },
-  { featureLevel: 15, ttlSeconds: 60, stored: 132, withoutTtl: false, short: true },
+  { ttlSeconds: 43_200, stored: 126, withoutTtl: true, short: true },
+  { ttlSeconds: 60, stored: 132, withoutTtl: false, short: true },
 ])(
-  'at level $featureLevel, a short session gets its key after sessions of $ttlSeconds s have filled the store with locks: $short',
-  async ({ featureLevel, ttlSeconds, stored, withoutTtl, short }) => {
-    const { clock, cluster, other, write } = await started({ featureLevel, maxKeys: 120 });
+  'a short session gets its key after sessions of $ttlSeconds s have filled the store with locks: $short',
+  async ({ ttlSeconds, stored, withoutTtl, short }) => {
+    const { clock, cluster, other, write } = await started({ maxKeys: 120 });
     const terms = { name: '', node: 'a', creator: '', ttlText: '', lockDelayNs: 0, nodeChecks: [], checks: [] };
     const lockKey = async (id: string, lifeMs: number | null) => {
       const creating = cluster.member(other).sessions.create({ ...terms, id, lifeMs, behavior: 'delete' }, {});
@@ -169,16 +168,6 @@ test.each([
     expect([await lockKey('without-ttl', null), await lockKey('short', 30_000)]).toEqual([withoutTtl, short]);
   },
 );
-
-test('below level 10, larger transactions, the reserve and max-keys wait for the upgrade', async () => {
-  const { write, lock, keys } = await filled({ featureLevel: 9, maxKeys: 5, maxStateBytes: 48_000 });
-  expect(keys.used.keys).toBeGreaterThan(5);
-  await expect(write([lock('leader')])).rejects.toThrow('the reserve for locks work when all members');
-  const refusal = /more than 64 operations or the verb get-or-empty.*Upgrade/;
-  await expect(write(Array(65).fill(set('plain/0')))).rejects.toThrow(refusal);
-  await expect(write([set('plain/0'), { verb: 'get-or-empty', key: 'a' }])).rejects.toThrow(refusal);
-  expect(await write(Array(64).fill(set('plain/0')))).toMatchObject({ isApplied: true });
-});
 
 test('a stale transaction reads without a majority, and reports its age', async () => {
   const { clock, cluster, follower, write } = await started();
@@ -202,10 +191,4 @@ test('reads reserve the memory of their response, and a transaction does so befo
   const refusing = { reserve: () => Promise.reject(new Error('no memory')) };
   await expect(write([set('b'), { verb: 'get', key: 'a' }], refusing)).rejects.toThrow('no memory');
   expect(keys.used.keys).toBe(1);
-});
-
-test('below level 9, reads are empty and writes are refused', async () => {
-  const { write, read } = await started({ featureLevel: 8 });
-  expect((await read(tree(''))).entries).toEqual([]);
-  await expect(write([set('a')])).rejects.toThrow('when all members run a release that has it');
 });

@@ -120,15 +120,6 @@ test('a full queue refuses a new claim, and still renews its claims', async () =
   expect(follower.locks.used).toMatchObject({ locks: 1, claims: maxClaimsPerLock });
 });
 
-test('below feature level 9, writes are refused with the reason and reads are empty', async () => {
-  const { follower, done, claim } = await started({ featureLevel: 8 });
-  const refusal = { message: expect.stringContaining('Upgrade') };
-  await expect(claim('first')).rejects.toMatchObject(refusal);
-  await expect(done(follower.sessions.create(sessionOf(1), {}))).rejects.toMatchObject(refusal);
-  expect((await done(follower.locks.list({}))).value).toEqual({ locks: [], total: 0, next: null });
-  expect((await done(follower.sessions.read({}, {}))).sessions).toEqual([]);
-});
-
 test.each(['release', 'delete'] as const)(
   'the expiry of a session with the behavior %s wakes the blocking reads of its keys and of the sessions',
   async (behavior) => {
@@ -183,14 +174,4 @@ test('a revocation with a fencing token spares the successor, and the holder lea
   await done(other.locks.release(claimOf('first')));
   await expect(revoke('late')).rejects.toMatchObject({ code: 'not_found', field: 'fencing_token' });
   expect(await done(other.locks.renew(claimOf('second')))).toMatchObject({ state: 'held' });
-});
-
-test('below feature level 10, a revocation names no caller, and one with a fencing token is refused', async () => {
-  const { follower, done, claim } = await started({ featureLevel: 9 });
-  const { fencing_token } = await claim('first');
-  const revoke = (more = {}) => done(follower.locks.revoke({ name: 'report', ...more }, { actor: 'ops' }));
-  await expect(revoke({ fencing_token })).rejects.toMatchObject({ code: 'service_unavailable' });
-  await revoke();
-  const record = await done(follower.locks.renew(claimOf('first')));
-  expect([record.state, record.revoked_by]).toEqual(['revoked', undefined]);
 });

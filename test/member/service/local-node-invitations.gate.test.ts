@@ -54,12 +54,3 @@ test('simultaneous updates of a token all take effect', async () => {
   await atAll((id) => at(id).tokens.update('ci', { add_write: [id] }, 'ops'));
   expect((await done(at('a').tokens.list())).flatMap(({ write }) => write).sort()).toEqual(ids);
 });
-
-test('below feature level 11, an invitation and an update ask for the upgrade', async () => {
-  const { done, at, invite } = await started({ featureLevel: 10 });
-  await expect(invite(1)).rejects.toThrow('Upgrade and start a, b and c');
-  await done(at('a').tokens.create({ name: 'ci', write: [], admin: false }, hashOf('ci'), 'ops'));
-  await expect(done(at('a').tokens.update('ci', { backup: true }, 'ops'))).rejects.toThrow(
-    'Upgrade and start a, b and c',
-  );
-});

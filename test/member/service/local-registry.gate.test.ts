@@ -226,16 +226,6 @@ describe('a write', () => {
     expect(world.entries).toBe(0);
   });
 
-  test('that some members do not know is refused before it is sent: an older leader could not report the reason', async () => {
-    await world.registry.register(record('one'));
-    const entries = world.entries;
-    world.checkLevel = () => {
-      throw new Error('Upgrade b.');
-    };
-    await expect(world.registry.setMaintenance({ ...target, draining: true })).rejects.toThrow('Upgrade b.');
-    expect(world.entries).toBe(entries);
-  });
-
   test("returns the state machine's refusal with all its details", async () => {
     const { lease_id } = await world.registry.register(record('one'));
     await expect(world.registry.deregister({ ...target, lease_id: lease_id + 1 })).rejects.toMatchObject({

@@ -52,8 +52,8 @@ export const overloadMutations: readonly Mutation[] = [
     problem: null,
     title: 'One follower with a slow disk stops expiry',
     file: 'src/member/log/raft-config.ts',
-    search: '? uncommitted : 0',
-    replacement: '? 0 : 0',
+    search: 'maxUnsyncedBytes: uncommitted',
+    replacement: 'maxUnsyncedBytes: 0',
     caughtBy: [slowDisks, slowFollower],
   },
   {

@@ -10,7 +10,7 @@ import { ids, MemoryCluster } from '../../member/memory-cluster.ts';
 
 test.each([
   ['without any history', 12],
-  ['during an upgrade, with its history', 11],
+  ['of an old level, with its history', 11],
 ])(
   'a member that starts from a snapshot %s gives the same verdict',
   { timeout: 2 * patienceMs },
@@ -19,7 +19,7 @@ test.each([
     const database = new Level<string, Buffer>(folder, { valueEncoding: 'buffer' });
     await database.open();
     const cluster = new MemoryCluster({ snapshotEveryEntries: 5, keepEntries: 1_000 });
-    cluster.settingsOf.set('a', { featureLevel });
+    for (const id of ids) cluster.settingsOf.set(id, { featureLevel });
     const start = (...which: string[]) => {
       if (featureLevel < 12) cluster.archives.set('c', new EventArchive(() => database, pino({ level: 'silent' })));
       return cluster.start(...which);

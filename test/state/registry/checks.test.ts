@@ -10,7 +10,6 @@ import { sealed } from '../../../src/shared/replicated/validation/validation.ts'
 import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { deadline } from '../../../src/state/registry/leases.ts';
-import { withChecksOfLevel } from '../../../src/state/registry/legacy/older-checks.ts';
 import { levelOf } from '../../../src/state/registry/levels.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from '../../harness/machine-driver.ts';
 
@@ -202,13 +201,11 @@ test.each([
   { failures_before_warning: 1 },
   { success_before_passing: 2 },
   { disable_redirects: true },
-])('a check with %j needs a later level, and can be reduced to the level before', (option) => {
+])('a check with %j needs a later level', (option) => {
   const withOptions = (options: object) =>
     stored({ checks: [{ type: 'ttl' }, { type: 'http', timeout: 10, ...options }] });
   const registration = withOptions(option);
   expect(levelOf({ type: 'register', registration, validateDependencies: false })).toBe(levelFor.extendedChecks);
-  expect(withChecksOfLevel(registration, levelFor.extendedChecks)).toBe(registration);
-  expect(JSON.stringify(withChecksOfLevel(registration, levelFor.checks))).toBe(JSON.stringify(withOptions({})));
 });
 
 test.each([

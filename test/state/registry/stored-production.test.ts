@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
 import { parseService } from '../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../src/shared/consul/mapping.ts';
-import { capabilitiesAt, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
-import { keptWithStored } from '../../../src/state/registry/legacy/stored-production.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
@@ -44,18 +43,4 @@ test('the stored instances with prod move in one entry, keep their leases, and r
   expect((await machine.why('db')).verdict).toMatchObject({ state: 'up', serving: 3, environment: 'production' });
   expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
   expect(raise(levelFor.storedProduction)).toEqual([]);
-});
-
-test('until then, only a registration with prod beside such instances stays without an environment', () => {
-  const { machine } = upgrading();
-  const environmentOf = (given: Registration, level = 12) =>
-    keptWithStored(given, machine.state.catalog, capabilitiesAt(level)).metadata.environment;
-  expect(environmentOf(sent('db', 'db0', 'prod'))).toBeUndefined();
-  expect(environmentOf(sent('db', 'db9', 'Prod'))).toBeUndefined();
-  for (const given of [sent('db', 'db0', 'production'), sent('new', 'a', 'prod'), sent('shop', 'a', 'prod')])
-    expect(environmentOf(given)).toBe('production');
-  expect(environmentOf(sent('db', 'db0', 'prod'), levelFor.storedProduction)).toBe('production');
-  // Under 0.6.0, the move can have begun already.
-  machine.start('db/moved', { environment: 'production' });
-  expect(environmentOf(sent('db', 'db0', 'prod'), 13)).toBe('production');
 });

@@ -116,10 +116,7 @@ export class LocalLocks implements LockService {
     const { fencing_token: fencingToken, ...key } = revocation;
     requireWithin(key, options);
     const requestId = revocationRequestId(revocation, options);
-    const plain = { type: 'revoke-lock', ...key, fencingToken } as const;
-    const signed = { ...plain, actor: options.actor };
-    // During an upgrade, the lock is revoked without the name of the caller.
-    const command = this.#context.state.position.has.namedRevocations ? signed : plain;
+    const command = { type: 'revoke-lock', ...key, fencingToken, actor: options.actor } as const;
     const { lock } = await this.#calls.writes.send(command, ['revoked'], options, requestId);
     if (lock) return lock;
     if (fencingToken !== undefined) {

@@ -47,13 +47,11 @@ export class InstanceCommands {
   }
 
   async setMaintenance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
-    const skipped = command.run && (await this.#drains.resultWithoutRun(command, options));
-    if (skipped) return skipped;
-    // The idempotency key covers neither the note nor the guard, because the feature level can rise between two attempts.
+    // The request id covers neither the note nor the guard. All members must derive the same id (`request-ids.ts`).
     const { note: _note, min_up: _minUp, force: _force, ...write } = asLogged(command);
-    const fitted = await this.#drains.fitted(command, options);
-    const result = await this.#drains.decided(fitted, options, () =>
-      this.submit(fitted, ['maintenance'], options, write),
+    const attempt = this.#drains.attemptOf(command, options);
+    const result = await this.#drains.decided(attempt, options, () =>
+      this.submit(attempt, ['maintenance'], options, write),
     );
     if (result.type === 'refused') throw explainRefusal(result, command, options);
     const { draining, weight, revision } = result;

@@ -2,12 +2,11 @@ import { outsideNode } from '../../../shared/model/access/node-errors.ts';
 import { environmentRefusalError } from '../../../shared/model/environment-errors.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import type { NodeLimited } from '../../../shared/replicated/access/node-limits.ts';
-import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CommandResult } from '../../../shared/replicated/machine.ts';
 import type { ClientCommand } from '../../../state/registry/commands.ts';
-import { levelOf } from '../../../state/registry/levels.ts';
-import { carriesAgentNode, crossingToLiveNode, limitInLog } from '../../../state/registry/node-boundary.ts';
+import { carriesAgentNode, limitInLog } from '../../../state/registry/node-boundary.ts';
 import type { MemberContext } from '../../context/member-context.ts';
+import { allowsCommand } from '../../context/running-level.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
 import { ruleOf } from '../../log/command-rules.ts';
 import type { Quotas } from '../../log/quotas.ts';
@@ -59,7 +58,7 @@ export class Writes {
   ): Promise<ResultOf<Type>> {
     this.#rejectIfOld(command, options);
     const limited = options.onNode?.isOfToken ? this.#limited(command, options) : command;
-    if (!this.readiness.isServing || this.#returning.holdsBack(options) || !this.#hasLevelFor(limited)) {
+    if (!this.readiness.isServing || this.#returning.holdsBack(options) || !allowsCommand(this.#context, limited)) {
       await this.prepare(limited, options);
       this.#rejectIfOld(command, options);
     }
@@ -89,36 +88,21 @@ export class Writes {
 
   /**
    * Waits until this member takes writes, and rejects a command that needs a higher feature level than the cluster has. This
-   * member checks the level itself, because a leader of an older release could not say which members to upgrade. `send`
+   * member checks the level itself, because a leader of the previous release could not say which members to upgrade. `send`
    * does this too, so call it only if further work depends on the level.
-   * @param feature a sentence for the error, which says what needs the higher level
    */
-  async prepare(command: ClientCommand, options: ServedOptions, feature?: string): Promise<void> {
+  async prepare(command: ClientCommand, options: ServedOptions): Promise<void> {
     if (!this.readiness.isServing) await this.readiness.untilServing(options);
     if (this.#returning.holdsBack(options)) await this.#returning.admit(options);
-    if (this.#hasLevelFor(command)) return;
+    if (allowsCommand(this.#context, command)) return;
     await this.readiness.catchUp(options);
-    try {
-      this.#parts.levels.check(command);
-    } catch (error) {
-      if (!(error instanceof RegistryError) || feature === undefined) throw error;
-      throw new RegistryError(error.code, `${feature} ${error.message}`, error);
-    }
+    this.#parts.levels.check(command);
   }
 
-  /** Adds the limit of the caller's node. Until the log can carry the limit of an agent, this member applies it itself. */
+  /** Adds the limit of the caller's node. */
   #limited(command: ClientCommand, { onNode }: ServedOptions): ClientCommand & NodeLimited {
     if (!onNode || !(onNode.isOfToken || carriesAgentNode(command, onNode))) return command;
-    const { position, catalog, sessions } = this.#context.state;
-    const { node, isOfToken } = onNode;
-    if (isOfToken || position.has.nodeLimits) return { ...command, onNode: limitInLog(command, onNode) };
-    const crossing = crossingToLiveNode(command, node, catalog, sessions);
-    if (crossing) throw outsideNode(onNode, crossing);
-    return command;
-  }
-
-  #hasLevelFor(command: ClientCommand): boolean {
-    return levelOf(command) <= this.#context.state.position.featureLevel;
+    return { ...command, onNode: limitInLog(command, onNode) };
   }
 
   #rejectIfOld(command: ClientCommand, options: ServedOptions): void {

@@ -78,12 +78,11 @@ export class ConsulCatalog {
       throw invalid(`Must provide address. The node ${wanted.name} is new, so set Address.`);
     const outdated = outdatedAmong(services, wanted);
     const targets = [toNodeRegistration(wanted).body, ...registrationsOf([listed ?? [], outdated].flat())];
-    const isSupported = this.#compat.storesExternalNodes();
-    const writesNode = isSupported && hasAddress && !host && targets.every((each) => this.#mayChange(each));
+    const writesNode = hasAddress && !host && targets.every((each) => this.#mayChange(each));
     // The right to write a service suffices to register it. Its node then stays as it is.
     if (!writesNode && needsNode(request, wanted, before)) {
       refuseHosted(host?.registration);
-      throw isSupported ? this.#refusal() : notUpgraded();
+      throw this.#refusal();
     }
     // A conflict between the checks of the node and of a service must show before the first write.
     if (writesNode) for (const each of definitionsOf(outdated).concat(request.service ?? [])) atNode(each, wanted);
@@ -93,7 +92,7 @@ export class ConsulCatalog {
     }
     // The service comes first, so that a refused service leaves no node behind. It gets new checks of the node afterwards.
     const node = writesNode ? { ...wanted, checks: before?.checks ?? [] } : before;
-    await this.#registerService(isSupported ? request : withoutDefinitions(request), wanted, node);
+    await this.#registerService(request, wanted, node);
     if (writesNode) await this.#changeNode((current) => nodeAfter(request, current ?? wanted));
     if (node) await this.#updateCopies();
     this.#warnOfSecrets(request);
@@ -247,16 +246,6 @@ function needsNode(request: CatalogRegistration, wanted: ExternalNode, before: E
   return Object.entries(wanted.meta).some(([key, value]) => !optionalMeta.includes(key) && before?.meta[key] !== value);
 }
 
-/** Members of earlier releases cannot store the definitions of checks. */
-function withoutDefinitions({ service, check, ...request }: CatalogRegistration): CatalogRegistration {
-  const plain = ({ shown: _shown, ...rest }: CheckDefinition): CheckDefinition => rest;
-  return {
-    ...request,
-    service: service && { ...service, checks: service.checks.map(plain) },
-    check: check && { ...check, definition: plain(check.definition) },
-  };
-}
-
 function outdatedAmong(services: readonly Instance[], node: ExternalNode): readonly Instance[] {
   return services.filter((each) => !isSameNode(externalNodeOf(each), node));
 }
@@ -267,10 +256,4 @@ function registrationsOf(instances: readonly Instance[]): readonly Registration[
 
 function definitionsOf(instances: readonly Instance[]): readonly ConsulDefinition[] {
   return instances.flatMap(({ registration }) => toDefinition(registration) ?? []);
-}
-
-function notUpgraded(): RegistryError {
-  const message =
-    'The cluster stores external nodes only after all members are upgraded. Until then, set Service, and omit NodeMeta and the checks of the node.';
-  return new RegistryError('not_found', message);
 }

@@ -6,10 +6,8 @@
 
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
-import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import { sealed } from '../../../shared/replicated/validation/validation.ts';
-import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import type { Row } from '../catalog/rows.ts';
 
 /** The instances of a source have no keys of Consul. They stay as they are, because only their source may change them. */
@@ -29,15 +27,4 @@ export function movedToProduction(row: Row): Registration | undefined {
     if (error instanceof RegistryError) return undefined;
     throw error;
   }
-}
-
-/** Keeps a registration with `prod` among the stored instances of its service, until the level moves them all. */
-export function keptWithStored(registration: Registration, catalog: ReadonlyCatalog, has: Capabilities): Registration {
-  if (has.storedProduction) return registration;
-  const service = catalog.service(registration.name);
-  const { environment, ...metadata } = registration.metadata;
-  const isShort = registration.compat?.consul.meta.environment?.trim().toLowerCase() === 'prod';
-  if (!service || !isShort || environment !== 'production' || service.sizeIn(environment) > 0) return registration;
-  for (const row of service.headers()) if (awaitsProduction(row)) return sealed({ ...registration, metadata });
-  return registration;
 }

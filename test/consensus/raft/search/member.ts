@@ -92,7 +92,7 @@ export class Member {
       maxInflightAppends: 4,
       maxInflightBytes: 99,
       maxUncommittedBytes: 99,
-      maxUnsyncedBytes: () => (diskKind === 'slow' ? Number.POSITIVE_INFINITY : 0),
+      maxUnsyncedBytes: diskKind === 'slow' ? Number.POSITIVE_INFINITY : 0,
       randomInteger: () => 0,
       openTerm: () => payload,
       seal: (entries) => entries,

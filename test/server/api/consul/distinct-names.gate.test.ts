@@ -1,7 +1,6 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { nameChecks } from '../../../../src/cli/cluster/name-checks.ts';
 import { MemoryFiles } from '../../../../src/consensus/storage/memory-files.ts';
-import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { ConsulApi } from '../../../../src/sync/consul/consul-api.ts';
 import { call } from '../../../harness/rest.ts';
@@ -15,8 +14,8 @@ const [orders, payments] = ['订单服务', '支付服务'];
 const hashed = expect.stringMatching(/^-----[\da-f]{12}$/);
 const node = { name: 'host', address: '127.0.0.60', meta: {}, version: '1.0.0' };
 
-async function start(files = new MemoryFiles(), featureLevel = latestLevel) {
-  const started = await startMember(async () => ({ status: 'passing', output: '' }), files, {}, { featureLevel });
+async function start(files = new MemoryFiles()) {
+  const started = await startMember(async () => ({ status: 'passing', output: '' }), files);
   let stopping: Promise<unknown> | undefined;
   const stop = async () => {
     stopping ??= started.stop();
@@ -81,13 +80,14 @@ test('a name with Latin letters gets a hash only if another service has its nati
 
 test('a stored service keeps its name, even for new instances and through a restart of its only one', async () => {
   const files = new MemoryFiles();
-  const old = await start(files, 13);
+  const old = await start(files);
+  // Old data has such a service under its usual native name.
+  vi.spyOn(old.member.registry.compat, 'listedNameOf').mockReturnValue('----');
   await old.add(orders, 'o');
   expect(await old.namesOf(orders)).toEqual(['----']);
   await old.stop();
 
-  const { add, put, namesOf, found, member, clock } = await start(files);
-  while (member.registry.compat.listedNameOf(payments) === '----') await clock.advance(500);
+  const { add, put, namesOf, found, clock } = await start(files);
   await add(orders, 'o');
   await put('agent/service/deregister/o');
   await clock.advance(30_000);

@@ -1,5 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryFiles } from '../../../../src/consensus/storage/memory-files.ts';
+import { parseService } from '../../../../src/shared/consul/definitions.ts';
+import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';
@@ -15,10 +17,10 @@ const service = (Service: string, more: object = {}) => ({
 const ping = { CheckID: 'ping', Status: 'passing', Definition: { TCP: '127.0.0.50:22', Interval: '1s' } };
 const host = { node: { name: 'rds', address: '127.0.0.60', meta: {}, version: '1.0.0' }, service: null, checks: [] };
 
-async function start(files = new MemoryFiles(), settings: { featureLevel?: number } = {}) {
+async function start(files = new MemoryFiles()) {
   const machine = { isUp: true };
   const probe = async () => ({ status: machine.isUp ? 'passing' : 'critical', output: 'probed' }) as const;
-  const started = await startMember(probe, files, {}, settings);
+  const started = await startMember(probe, files);
   const dns = await serveDns(started.member);
   let stopping: Promise<unknown> | undefined;
   const stop = async () => {
@@ -99,15 +101,15 @@ test('the drain of a node covers a later service, and outlasts a change of the n
   expect(await passing()).toHaveLength(2);
 });
 
-test('a service from feature level 10 joins its node, which stays up through a restart', async () => {
+test('a service that was stored without its node joins the node, which stays up through a restart', async () => {
   const files = new MemoryFiles();
-  const old = await start(files, { featureLevel: 10 });
-  await old.write({ ...service('db'), Address: node.Address, Check: { ...ping, ServiceID: 'db' } });
-  expect(await old.send('PUT', 'catalog/register', node)).toMatchObject({ status: 501 });
+  const old = await start(files);
+  const db = parseService({ Name: 'db', Port: 5432, Address: node.Address }, 'rds', '');
+  const { body, compat } = toRegistration({ ...db, others: { Node: { name: 'rds', address: node.Address } } });
+  await old.member.registry.compat.register(body, compat, {});
   await old.stop();
 
   const upgraded = await start(files);
-  while (!upgraded.member.registry.compat.storesExternalNodes()) await upgraded.clock.advance(500);
   await upgraded.write({ ...node, Address: '127.0.0.51' });
   await upgraded.stop();
 

@@ -1,5 +1,6 @@
 /** The other half of promise 3: the guard lets a good release finish, and lets it repair a failed service. */
 
+import { lowestRunningLevel } from '../../../../src/member/context/running-level.ts';
 import { reconnectMs, tracesAt } from '../bounds.ts';
 import type { Day, DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
@@ -63,11 +64,8 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   );
 }
 
-/** The guard counts registrations up to feature level 13, and each id of an unchanged program up to level 14. */
-const formerLevelOf = ({ services }: Day): number => (services.some(({ unchanged }) => unchanged) ? 14 : 13);
-
 /**
- * No disturbance excuses a rollout that the former guard would have let finish without breaking the minimum.
+ * No disturbance excuses a rollout that the guard of the oldest supported release would have let finish without breaking the minimum.
  * @param live runs the day again
  */
 export async function judgeAgainstFormerGuard(
@@ -77,11 +75,10 @@ export async function judgeAgainstFormerGuard(
 ): Promise<void> {
   const stalled = [...story.rollouts].filter(([, hasSucceeded]) => !hasSucceeded);
   if (stalled.length === 0 || day.featureLevel !== undefined) return;
-  const formerLevel = formerLevelOf(day);
-  const { rollouts, breaches } = await live({ ...day, featureLevel: formerLevel });
+  const { rollouts, breaches } = await live({ ...day, featureLevel: lowestRunningLevel });
   const wasSafe = !breaches.some(({ check }) => check.endsWith('-below-minimum') && !check.includes('drain'));
   for (const [atMs] of stalled) {
-    const message = `the rollout of ${Math.floor(atMs / 1_000)}s does not finish, although it does at level ${formerLevel}`;
+    const message = `the rollout of ${Math.floor(atMs / 1_000)}s does not finish, although it does at level ${lowestRunningLevel}`;
     story.expect('3-finished-formerly', !(wasSafe && rollouts.get(atMs)), message);
   }
 }

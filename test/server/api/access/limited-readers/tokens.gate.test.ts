@@ -9,7 +9,6 @@ import { run } from '../../../../cli/command-line.ts';
 import { freePorts } from '../../../../harness/cluster.ts';
 import { patienceMs } from '../../../../harness/wait-for.ts';
 import { adminToken, ca, startSecured, temporaryDirectory } from '../../../security/secured.ts';
-import { startMember } from '../../dns/dns-member.ts';
 import { bearer } from '../member-apis.ts';
 import { ask, succeed } from '../nodes/hosts.ts';
 import { placed, useLimitedReader, webRights } from './fixture.ts';
@@ -73,18 +72,6 @@ test('an update of another right keeps the limit, and only its own flag removes 
     'read services',
   );
   expect((await command('operator', 'token', 'create', 'both', '--read', '--read-services', 'a')).code).toBe(2);
-});
-
-test('no token gets a limit until every member can enforce it', async () => {
-  const { member, stop } = await startMember(undefined, undefined, {}, { featureLevel: 13 });
-  onTestFinished(stop);
-  const { tokens } = member.registry;
-  const plain = { name: 'plain', write: [], admin: false };
-  await tokens.create(plain, 'a'.repeat(64), 'test');
-  const limited = { ...plain, name: 'limited', read_services: ['billing'] };
-  await expect(tokens.create(limited, 'b'.repeat(64), 'test')).rejects.toThrow(/upgrade/i);
-  await expect(tokens.update('plain', { read_services: ['billing'] }, 'test')).rejects.toThrow(/upgrade/i);
-  expect((await tokens.list()).map(({ name, read_services }) => [name, read_services])).toEqual([['plain', undefined]]);
 });
 
 test('a host gets the limit of its invitation', async () => {

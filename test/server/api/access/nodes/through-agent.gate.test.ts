@@ -49,8 +49,8 @@ test.each(['unlimited', 'open'])('an agent keeps its programs from other live no
   await succeed(apis.url, token, removal);
 });
 
-test.each([10, 11])('at level %i, a program removes another node only once it is silent', async (featureLevel) => {
-  const { url, clock, stop } = await startMember(undefined, undefined, {}, { featureLevel });
+test('a program removes another node only once it is silent', async () => {
+  const { url, clock, stop } = await startMember();
   onTestFinished(stop);
   const { name, id } = await succeed<HostedResult>(url, undefined, hosting('db-1'));
   const agent = await startAgent(url, 'web-1');
