@@ -76,7 +76,7 @@ test('a service whose definition has changed without a write is sent as a whole'
   expect([confirmed(), written().sort()]).toEqual([[2], ['0', '1']]);
 });
 
-test('an older member is asked once without a warning, and an upgraded member is asked again', async () => {
+test('a refused confirmation causes no warning, and is tried again later', async () => {
   const { member, host, written, confirmed, statuses } = await restarted(5, webOf, true);
   host.intercept = ({ path }) => (path === confirmationPath ? unsupported : undefined);
   await host.pass(6);
@@ -113,7 +113,7 @@ test.each([overloaded, tooMany])(
   },
 );
 
-test('an overloaded older member gets only a few requests in each round', async () => {
+test('an overloaded member that refuses confirmations gets only a few requests in each round', async () => {
   const { host, written, statuses } = await restarted(20);
   host.intercept = ({ path, body }) => {
     if (path === confirmationPath) return unsupported;
@@ -188,11 +188,11 @@ test('under overload, a failure skips the pause only once, and a warning does no
 });
 
 /** Returns a host with a token for each service, whose first slow request is in progress. Each takes 500 ms. */
-async function recoveringSlowly(isOlder = false) {
+async function recoveringSlowly(isRefusing = false) {
   const recovering = await restarted(24, webOf, true);
   const { host } = recovering;
   host.delayMsOf = (request) => (isOfService(request) ? 500 : 0);
-  if (isOlder) host.intercept = ({ path }) => (path === confirmationPath ? unsupported : undefined);
+  if (isRefusing) host.intercept = ({ path }) => (path === confirmationPath ? unsupported : undefined);
   while (!host.sent.some(isOfService)) await host.pass(0.05);
   const tokensInUse = host.sent.filter(isOfService).map(({ token }) => token);
   const [queued = ''] = [...host.tokens].findLast(([, token]) => !tokensInUse.includes(token)) ?? [];
@@ -213,15 +213,15 @@ test('a confirmation carries the results of the moment at which it is sent', asy
   expect([written(), await statuses()]).toEqual([[], ['unhealthy', ...Array(23).fill('up')]]);
 });
 
-test.each([false, true])('a failure does not wait behind queued requests (older member: %s)', async (isOlder) => {
-  const { host, queued, statuses } = await recoveringSlowly(isOlder);
+test.each([false, true])('a failure does not wait behind queued requests (confirmations refused: %s)', async (isRefusing) => {
+  const { host, queued, statuses } = await recoveringSlowly(isRefusing);
   await host.set(queued, webOf(queued, { status: 'critical' }));
   await host.pass(0.5);
   expect(await statuses()).toContain('unhealthy');
 });
 
-test.each([false, true])('a removal does not wait behind queued requests (older member: %s)', async (isOlder) => {
-  const { host, queued, statuses } = await recoveringSlowly(isOlder);
+test.each([false, true])('a removal does not wait behind queued requests (confirmations refused: %s)', async (isRefusing) => {
+  const { host, queued, statuses } = await recoveringSlowly(isRefusing);
   void host.registrar.propose(queued, {
     token: host.tokens.get(queued),
     prepare: async () => null,

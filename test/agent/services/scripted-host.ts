@@ -13,7 +13,7 @@ import type { RestartingMember } from './restarting-member.ts';
 
 export type ServiceState = Pick<HostedInstance, 'service' | 'checks' | 'maintenance' | 'check_targets'>;
 
-/** What a member of release 0.7 responds to a path that it does not know. */
+/** What a member responds to a path that it does not know. */
 export const unsupported: MemberResponse = {
   status: 501,
   headers: {},
