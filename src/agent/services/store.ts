@@ -2,6 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, open, readFile, rename, stat, utimes } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join, resolve } from 'node:path';
+import { syncDirectory } from '../../shared/base/runtime/sync-directory.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { NodeClaim } from '../../shared/replicated/nodes/hosted-checks.ts';
 import type { SavedResult } from './check-runner.ts';
@@ -174,9 +175,7 @@ export class DiskStore implements Store {
     }
     await rename(temporary, this.#path);
     this.#canConfirm = true;
-    if (process.platform === 'win32') return;
-    const directory = await open(this.#directory, 'r');
-    await directory.sync().finally(() => directory.close());
+    await syncDirectory(this.#directory);
   }
 
   async close(): Promise<void> {

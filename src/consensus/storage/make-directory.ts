@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
-import { mkdir, open, stat } from 'node:fs/promises';
+import { mkdir, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { syncDirectory } from '../../shared/base/runtime/sync-directory.ts';
 
 /** The umask of processes that write data. It keeps other users from reading new directories and files. */
 export const privateUmask = 0o077;
@@ -74,20 +75,8 @@ async function make(path: string): Promise<void> {
     // The error is harmless if another process has just created the directory.
     if (!(await isDirectory(path))) throw error;
   }
-  await syncParent(path);
-}
-
-/**
- * Syncs the parent folder. Otherwise a power failure could remove the new directory, with all the synced files in it.
- */
-async function syncParent(path: string): Promise<void> {
-  // Windows cannot sync a directory.
-  if (process.platform === 'win32') return;
-  const parent = await open(dirname(path), 'r').catch((error: NodeJS.ErrnoException) => {
-    // A user can be allowed to write to a folder, but not to read it.
-    if (error.code !== 'EACCES') throw error;
-  });
-  await parent?.sync().finally(() => parent.close());
+  // Otherwise a power failure could remove the new directory, with all the synced files in it.
+  await syncDirectory(dirname(path));
 }
 
 async function isDirectory(path: string): Promise<boolean> {

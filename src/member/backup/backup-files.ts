@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { statSync } from 'node:fs';
-import { open, rm, writeFile } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { open, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { decodeMembership } from '../../consensus/raft/membership.ts';
 import { DurableStorage } from '../../consensus/storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../consensus/storage/failures.ts';
@@ -19,6 +19,7 @@ import {
 } from '../../consensus/storage/snapshot-file.ts';
 import { StorageDamagedError } from '../../consensus/storage/storage.ts';
 import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
+import { syncDirectory } from '../../shared/base/runtime/sync-directory.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../shared/replicated/consul/indexes.ts';
 import { latestLevel } from '../../shared/replicated/feature-levels.ts';
@@ -121,10 +122,13 @@ export async function saveBackup(
   const write = async () => {
     await writeFile(handle, parts);
     await handle.sync();
+    // Some shares cannot rename an open file.
+    await handle.close();
     const describe = (problem: string) => `${file} was not saved, because it could not be restored. ${problem}`;
     const backup = await withFile(draft, (written) => verifyContents(written, describe, processScheduler));
     await beforeNaming?.(backup);
-    await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
+    await rename(draft, file);
+    await syncDirectory(dirname(file));
     return backup;
   };
   const ended = new AbortController();
@@ -138,11 +142,17 @@ export async function saveBackup(
   } catch (error) {
     // Node.js names no file in the errors of these calls, such as those of a full disk.
     const { syscall = '', message } = error as NodeJS.ErrnoException;
-    throw ['write', 'fsync'].includes(syscall) ? new BackupError(`cannot write ${file}: ${message}`) : error;
+    throw ['write', 'fsync', 'close'].includes(syscall) ? new BackupError(`cannot write ${file}: ${message}`) : error;
   } finally {
     ended.abort();
-    await handle.close().finally(() => rm(draft, { force: true }));
+    await Promise.allSettled([handle.close()]);
+    await discard(draft);
   }
+}
+
+/** Deletes an incomplete file, or else empties it, so that repeated failures cannot fill the disk. Never rejects. */
+async function discard(draft: string): Promise<void> {
+  await Promise.allSettled([rm(draft, { force: true }).catch(() => truncate(draft))]);
 }
 
 /** The old cluster cannot have used this many revisions or lease ids after its backup. */

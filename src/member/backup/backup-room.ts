@@ -1,4 +1,4 @@
-import { rm, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { freeBytesIn } from '../../consensus/storage/free-space.ts';
 import { BackupError, readBackup } from './backup-files.ts';
 
@@ -42,14 +42,14 @@ export class NoRoomError extends Error {
 export class BackupRoom {
   readonly #disk: DataDisk;
   readonly #files: readonly string[];
-  readonly #deleted: (file: string) => void;
+  readonly #remove: (file: string) => Promise<void>;
   #dispensable: string[] | undefined;
 
   /** @param files the paths of the member's backups, the oldest first */
-  constructor(disk: DataDisk, files: readonly string[], deleted: (file: string) => void) {
+  constructor(disk: DataDisk, files: readonly string[], remove: (file: string) => Promise<void>) {
     this.#disk = disk;
     this.#files = files;
-    this.#deleted = deleted;
+    this.#remove = remove;
   }
 
   /** Deletes old backups if space is short. @returns whether writing `bytes` leaves the reserve free */
@@ -60,8 +60,7 @@ export class BackupRoom {
       this.#dispensable ??= await withoutLastGood(this.#files);
       const oldest = this.#dispensable.shift();
       if (oldest === undefined) return leftBytes >= reserveBytes;
-      await rm(oldest, { force: true });
-      this.#deleted(oldest);
+      await this.#remove(oldest);
     }
   }
 
@@ -82,7 +81,7 @@ export class BackupRoom {
 }
 
 /** Omits the newest intact backup. If no backup can be verified, any of them may be the last good one, so all stay. */
-async function withoutLastGood(files: readonly string[]): Promise<string[]> {
+export async function withoutLastGood(files: readonly string[]): Promise<string[]> {
   if (files.length < 2) return [];
   for (const file of [...files].reverse()) {
     try {

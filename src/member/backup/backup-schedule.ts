@@ -5,13 +5,16 @@ import { makeDirectory } from '../../consensus/storage/make-directory.ts';
 import type { Clock } from '../../shared/base/clock.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { saveBackup } from './backup-files.ts';
-import { BackupRoom, type DataDisk, NoRoomError } from './backup-room.ts';
+import { BackupRoom, type DataDisk, NoRoomError, withoutLastGood } from './backup-room.ts';
 
 /** How often the schedule checks whether a backup is due, and so how soon it retries a failed backup. */
 const checkEveryMs = 10_000;
 
 /** A backup takes this long only if its disk hangs, such as a network disk without its server. */
 const hangsAfterMs = 60_000;
+
+/** A file that cannot be deleted is tried at every check, but reported only this often. */
+const warnEveryMs = 3_600_000;
 
 export interface BackupSettings {
   readonly nodeId: string;
@@ -44,6 +47,7 @@ export class BackupSchedule {
   #isFailing = false;
   #cannotSave = false;
   #keepsFewer = false;
+  #warnsAgainAtMs = Number.NEGATIVE_INFINITY;
   /** What is known about the size of a backup that did not fit. It spares the retries from writing that much again. */
   #skipped = { minBytes: 0, untilMs: Number.NEGATIVE_INFINITY };
 
@@ -125,23 +129,46 @@ export class BackupSchedule {
     this.#newestMs = Math.max(...past.slice(-1).map(timeIn));
     const isDue = this.ageSeconds >= backupEverySeconds;
     // A process that was killed can have left incomplete files.
-    await remove(own.filter((name) => /\.snapshot\.[0-9a-f]{12}$/.test(name)).map(pathOf));
+    for (const name of own) if (/\.snapshot\.[0-9a-f]{12}$/.test(name)) await this.#remove(pathOf(name));
     const room = await this.#roomAmong(saved);
     // The data also grows between two backups.
     await room?.make(0);
     if (!isDue) return;
 
+    // An earlier attempt can have failed after it named its file. Such files must not pile up, or take the room of this one.
+    const surplus =
+      saved.size > backupKeep ? (await withoutLastGood([...saved])).slice(0, saved.size - backupKeep) : [];
+    for (const file of surplus) if (await this.#remove(file)) saved.delete(file);
     const name = `${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}${ending}`;
     await this.#save(pathOf(name), room);
     this.#newestMs = timeIn(name);
     this.#keepsFewer = saved.size < Math.min(complete.length, backupKeep - 1);
-    await remove([...saved, pathOf(name)].slice(0, -backupKeep));
+    for (const file of [...saved, pathOf(name)].slice(0, -backupKeep)) await this.#remove(file);
+  }
+
+  /**
+   * Returns whether the file is gone. A file that cannot be deleted must stop neither backups nor other deletions. Callers
+   * delete one file at a time, so that a hanging disk occupies only one thread.
+   */
+  async #remove(file: string): Promise<boolean> {
+    try {
+      await rm(file, { force: true });
+      return true;
+    } catch (error) {
+      const nowMs = this.#clock.monotonicMs();
+      if (nowMs < this.#warnsAgainAtMs) return false;
+      this.#warnsAgainAtMs = nowMs + warnEveryMs;
+      const facts = { file, reason: (error as Error).message };
+      this.#logger.warn(facts, 'cannot delete an old backup; delete it yourself, or allow this member to delete it');
+      return false;
+    }
   }
 
   /** Returns `null` if the backups are not on the data disk. Backups that the room deletes leave `saved`. */
   async #roomAmong(saved: Set<string>): Promise<BackupRoom | null> {
     if (!this.#disk || !(await this.#disk.holds(this.#settings.backupDir))) return null;
-    return new BackupRoom(this.#disk, [...saved], (file) => {
+    return new BackupRoom(this.#disk, [...saved], async (file) => {
+      if (!(await this.#remove(file))) return;
       saved.delete(file);
       this.#keepsFewer = true;
       this.#logger.warn({ file }, 'deleted an old backup: the disk of the data directory has too little free space');
@@ -162,11 +189,6 @@ export class BackupSchedule {
       throw error;
     }
   }
-}
-
-/** Deletes one file at a time, so that a hanging disk occupies only one thread. */
-async function remove(files: readonly string[]): Promise<void> {
-  for (const file of files) await rm(file);
 }
 
 /** `NaN` unless the name begins like `20270131T030000Z_`. */

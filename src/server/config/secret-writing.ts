@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { closeSync, fsyncSync, linkSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { linkSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { syncDirectoryNow } from '../../shared/base/runtime/sync-directory.ts';
 
 export const newSecret = () => randomBytes(32).toString('base64url');
 
@@ -33,10 +34,5 @@ function writeAtomically(file: string, lines: readonly string[], publish: (draft
   } finally {
     rmSync(draft, { force: true });
   }
-  const directory = openSync(dirname(file), 'r');
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
-  }
+  syncDirectoryNow(dirname(file));
 }
