@@ -1,10 +1,12 @@
 import { durationSecondsOf } from '../../server/config/duration.ts';
 import { formatLocalTime } from '../../shared/base/text/formats.ts';
+import { unixMsOf } from '../../shared/base/text/unix-time.ts';
 import { isTime } from '../../shared/model/queries/query-parameters.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
 /** Help texts and errors show these examples of a point in time. */
-export const timeExamples = '30m (ago), 04:00, yesterday, "2026-01-01 04:00" (local time) or 2026-01-01T04:00:00Z';
+export const timeExamples =
+  '30m (ago), 04:00, yesterday, "2026-01-01 04:00" (local time), 2026-01-01T04:00:00Z or 1767240000 (Unix time)';
 
 const dayAndClock =
   /^(today|yesterday|\d{4}-\d\d-\d\d)?(?:(?:^|t| +)(\d\d?):(\d\d)(?::(\d\d(?:\.\d+)?))?(?: *(z|utc|[+-]\d\d:?\d\d))?)?$/;
@@ -16,12 +18,14 @@ const dayAndClock =
  */
 export function parseTimeMs(text: string, flag: string, nowMs: number = Date.now()): number {
   const words = text.trim().toLowerCase();
-  const ms = words === 'now' ? nowMs : (agoMsOf(words, nowMs) ?? calendarMsOf(words, nowMs));
+  const ms = words === 'now' ? nowMs : (unixMsOf(words) ?? agoMsOf(words, nowMs) ?? calendarMsOf(words, nowMs));
   if (ms >= 0) return ms;
   throw usageError(`${flag} must be a time such as ${timeExamples}, not "${text}"`);
 }
 
 function agoMsOf(words: string, nowMs: number): number | null {
+  // `date +%Y%m%d` prints such a number, which would be an age of about eight months.
+  if (/^20\d\d[01]\d[0-3]\d$/.test(words) && isTime(words.replace(/(..)(..)$/, '-$1-$2T00:00:00Z'))) return null;
   const seconds = /^\d+(\.\d+)?$/.test(words) ? Number(words) : durationSecondsOf(words.replace(/ +ago$/, ''));
   return seconds === null ? null : Math.round(nowMs - seconds * 1_000);
 }

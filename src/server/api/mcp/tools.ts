@@ -1,6 +1,7 @@
 import type { Tool } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { unixMsOf } from '../../../shared/base/text/unix-time.ts';
 import { secondsOf } from '../../../shared/consul/go-duration.ts';
 import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { type DependencyGraph, findingRelated } from '../../../shared/model/dependencies.ts';
@@ -320,10 +321,12 @@ async function readDependencies(reader: McpReader, name: string, environment?: s
   };
 }
 
-/** Converts an age, a date or a time into a time in the format of RFC 3339. */
+/** Converts an age, a date, a Unix time or a written time into a time in the format of RFC 3339. */
 function parseTime(argument: string, text: string): string {
   const time = [text, `${text}T00:00:00Z`].find((each) => querySchemas.since.safeParse(each).success);
   if (time) return time;
+  const unixMs = unixMsOf(text);
+  if (unixMs !== null) return new Date(unixMs).toISOString();
   const seconds = secondsOf(text.replace(/^(\d{1,6})d/, (_, days) => `${24 * days}h`));
   if (seconds !== null) return new Date(Math.max(0, Date.now() - seconds * 1_000)).toISOString();
   const message = `${argument} must be an age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z.`;

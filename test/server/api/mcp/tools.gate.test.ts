@@ -42,6 +42,16 @@ test.each(revisions)('%s: has eight short tools that only read, and finds a serv
   expect(await ask('cluster_status')).toMatchObject({ status: 'healthy', instances: { up: 0, unhealthy: 1 } });
 });
 
+test.each([
+  ['1500000000', 1],
+  ['4000000000', 0],
+  ['4000000000.5s', 0],
+  ['4000000000000ms', 0],
+])('list_changes reads %s as a Unix time', async (since, count) => {
+  const { ask } = await connect();
+  expect((await ask('list_changes', { since, service: 'billing' })).changes).toHaveLength(count);
+});
+
 test('no field of any result has invisible characters', async () => {
   const hidden = 'kernel\u200b up\u{e0041}date\u001b\u202e';
   const metadata = { min_up: 2, description: hidden, owner: hidden, region: hidden, tools: [hidden], [hidden]: hidden };
