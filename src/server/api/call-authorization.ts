@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import { environmentsOf } from '../../shared/model/access/write-rights.ts';
 import type { ServedOptions, Source } from '../../shared/model/service.ts';
-import type { RegistryError } from '../../shared/replicated/errors.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
 import type { Identity } from './access/identity.ts';
@@ -29,16 +29,24 @@ export interface Arrival extends Caller {
 /** The part of a `Call` that identifies the caller, checks its rights, and records rejections and the audit. */
 export class CallAuthorization implements Permissions {
   readonly #pipeline: Pipeline;
+  readonly #overLimit: () => RegistryError | undefined;
   #arrival: Arrival;
   #operation: Operation | null = null;
   /** Who calls. The identity is set before its rights are checked, so that a rejection can name it. */
   #identity: Identity;
   #entry: PendingEntry | undefined;
   #identifying: Promise<void> | null = null;
+  #confirming: Promise<void> | null = null;
+  /** Whether this member has caught up since the request arrived, so that a lacking right is certain. */
+  #areRightsConfirmed = false;
+  #unconfirmedRefusals = 0;
   #isRejected = false;
+  #isIntroduction = false;
 
-  constructor(pipeline: Pipeline, arrival: Arrival) {
+  /** @param overLimit returns the error for a call that exceeds the budget, and so must not wait */
+  constructor(pipeline: Pipeline, arrival: Arrival, overLimit: () => RegistryError | undefined) {
     this.#pipeline = pipeline;
+    this.#overLimit = overLimit;
     this.#arrival = arrival;
     this.#identity = pipeline.services.access.anonymous;
   }
@@ -66,6 +74,14 @@ export class CallAuthorization implements Permissions {
     return this.#identifying;
   }
 
+  /**
+   * Whether the caller has no token, and asks who the member or the caller is. Clients and commands do this to learn
+   * whether they may send their token to an address, so a refusal is the expected response.
+   */
+  get isIntroduction(): boolean {
+    return this.#isIntroduction;
+  }
+
   /** Uses a token from a message in place of the `Authorization` header, from the next operation on. */
   presentToken(token: string): void {
     const arrival = this.#arrival;
@@ -84,11 +100,19 @@ export class CallAuthorization implements Permissions {
     const { services } = this.#pipeline;
     this.#operation = operation;
     this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
+    this.#isIntroduction =
+      (operation === operations.status || operation === operations.whoAmI) &&
+      this.#arrival.header('authorization') === undefined;
     try {
       const identity = services.access.identify(operation.right, this.#arrival);
       if (identity instanceof Promise) this.#awaitIdentity(operation, identity, target);
       else this.#identified(operation, identity);
     } catch (error) {
+      if (services.tokens && this.#isUnconfirmed(error)) {
+        const current = services.tokens.catchUp().then(() => services.access.identify(operation.right, this.#arrival));
+        this.#awaitIdentity(operation, current, target);
+        return;
+      }
       // The operation is cleared, so that `run` does not treat it as admitted.
       const rejection = this.#rejected(error as RegistryError, target);
       this.#operation = null;
@@ -96,9 +120,13 @@ export class CallAuthorization implements Permissions {
     }
   }
 
+  /** @param identity is read after this member has caught up, if it belongs to a stored token */
   #awaitIdentity(operation: Operation, identity: Promise<Identity>, target: unknown): void {
     this.#identifying = identity
-      .then((found) => this.#identified(operation, found))
+      .then((found) => {
+        this.#areRightsConfirmed = true;
+        this.#identified(operation, found);
+      })
       .catch((error: RegistryError) => Promise.reject(this.#rejected(error, target)));
     // The client can disconnect before `begin` awaits the promise. That must not cause an unhandled rejection.
     this.#identifying.catch(() => {});
@@ -111,6 +139,43 @@ export class CallAuthorization implements Permissions {
     this.#identifying = null;
     // A gateway learns only from the member's response whether the client may write.
     if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.#arrival.socket);
+  }
+
+  /** A member that lags behind can know a stored token with fewer rights than `token update` has given it since. */
+  #isUnconfirmed(error: unknown): boolean {
+    const isForbidden = error instanceof RegistryError && error.code === 'forbidden';
+    return isForbidden && this.#identity.hash !== undefined && !this.#areRightsConfirmed;
+  }
+
+  confirmRights(): Promise<void> {
+    const { tokens } = this.#pipeline.services;
+    if (!tokens || this.#identity.hash === undefined) return Promise.resolve();
+    const overLimit = this.#overLimit();
+    this.#confirming ??= (overLimit ? Promise.reject(overLimit) : tokens.catchUp()).then(() => {
+      this.requireValidToken();
+      this.#areRightsConfirmed = true;
+    });
+    return this.#confirming;
+  }
+
+  /**
+   * Holds the outcome of `work` back until the caller's rights are confirmed, if all or a part of it was forbidden. Work
+   * that the rights allow never waits, so that heartbeats pass a member that lags behind.
+   */
+  confirmingRefusals<Out>(work: () => Eventually<Out>): Eventually<Out> {
+    const refusalsBefore = this.#unconfirmedRefusals;
+    const fail = (error: unknown): Promise<never> => {
+      if (!this.#isUnconfirmed(error)) throw error;
+      return this.confirmRights().then(() => Promise.reject(error));
+    };
+    const succeed = (value: Out): Eventually<Out> =>
+      this.#unconfirmedRefusals === refusalsBefore ? value : this.confirmRights().then(() => value);
+    try {
+      const result = work();
+      return result instanceof Promise ? result.then(succeed, fail) : succeed(result);
+    } catch (error) {
+      return fail(error);
+    }
   }
 
   /** A long poll returns the current result when it is aborted. A caller whose token has ended must not get it. */
@@ -173,12 +238,18 @@ export class CallAuthorization implements Permissions {
   /** Counts and logs this call once, however many instances of its batch are refused. */
   #rejected(error: RegistryError, target?: unknown): RegistryError {
     const { services, rejections } = this.#pipeline;
+    if (this.#isUnconfirmed(error)) {
+      this.#unconfirmedRefusals++;
+      // If the rights are not confirmed, the call fails with that error instead, and nothing was rejected.
+      this.confirmRights().then(
+        () => this.#rejected(error, target),
+        () => {},
+      );
+      return error;
+    }
     if (this.#operation) noteRefusedHeartbeat(services, this.#operation, this.#arrival.client, error, target);
-    // A client asks a newly discovered member for its identity before it sends its token. That rejection is expected,
-    // so it is not counted.
-    const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;
     this.#entry?.endEarly(asRegistryError(error).code);
-    if (this.#isRejected || isIntroduction) return error;
+    if (this.#isRejected || (this.#isIntroduction && error.code === 'unauthorized')) return error;
     this.#isRejected = true;
     rejections.add(error, this.#arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);
     if (this.#operation?.lane === 'heartbeat' && error.code === 'unauthorized')

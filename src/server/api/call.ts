@@ -18,7 +18,7 @@ import {
   buildWriteOptions,
   type Freshness,
 } from './call-options.ts';
-import { asRegistryError } from './error-table.ts';
+import { asRegistryError, isUnauthorizedStatus } from './error-table.ts';
 import type { Operation } from './operations.ts';
 import type { Pipeline } from './pipeline.ts';
 import { stopping } from './stopping.ts';
@@ -56,7 +56,7 @@ export class Call implements CallState {
   constructor(pipeline: Pipeline, arrival: Arrival) {
     this.client = arrival.client;
     this.#pipeline = pipeline;
-    this.#caller = new CallAuthorization(pipeline, arrival);
+    this.#caller = new CallAuthorization(pipeline, arrival, () => this.overLimit);
     this.#memory = new CallMemory(pipeline.budget, arrival, this);
     this.#leaveConnection = pipeline.connections.begin(arrival.socket);
   }
@@ -144,13 +144,17 @@ export class Call implements CallState {
     if (operation !== this.#caller.operation || lane !== this.#memory.lane) this.admit(operation, lane, input);
     if (this.#caller.identifying) return this.#caller.identifying.then(() => this.run(operation, input, freshness));
     const { tokens } = this.#pipeline.services;
+    if (this.#caller.identity.hash === undefined || !tokens) return this.#run(operation, input, freshness);
     // A member that was disconnected may not know that a token was deleted, so it catches up first. Calls that work
     // without a leader use the tokens that the member knows.
     const needsLeader = (lane === 'request' || lane === 'watch') && freshness?.consistency !== 'stale';
-    if (this.#caller.identity.hash === undefined || !needsLeader || !tokens || tokens.isUpToDate) {
-      return this.#run(operation, input, freshness);
-    }
-    return tokens.catchUp().then(() => this.#run(operation, input, freshness));
+    return this.#caller.confirmingRefusals(() => {
+      const run = () => this.#run(operation, input, freshness);
+      const result = needsLeader && !tokens.isUpToDate ? tokens.catchUp().then(run) : run();
+      // A read catches up while it runs. If the token has changed by then, the result was filtered by its earlier rights.
+      const isRead = lane === 'request' && operation.right === 'read';
+      return isRead && result instanceof Promise ? result.finally(() => this.requireValidToken()) : result;
+    });
   }
 
   #run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
@@ -248,7 +252,9 @@ export class Call implements CallState {
     const { socket, requestId, arrivedMs } = this.arrival;
     if (services.passTokenOn && this.#memory.lane === 'heartbeat' && status < 400) connections.hasHeartbeats(socket);
     const durationMs = arrivedMs === undefined ? 0 : performance.now() - arrivedMs;
-    services.metrics?.served(protocol, endpoint, method, status, durationMs / 1_000);
+    // The alert for rejected tokens counts the responses with this status.
+    const isExpectedRefusal = this.#caller.isIntroduction && isUnauthorizedStatus(status);
+    if (!isExpectedRefusal) services.metrics?.served(protocol, endpoint, method, status, durationMs / 1_000);
     if (!services.logger.isLevelEnabled('debug')) return;
     services.logger.debug({ requestId, method, endpoint, status, durationMs: Math.round(durationMs) }, 'answered');
   }
@@ -291,6 +297,10 @@ export class Call implements CallState {
 
   requireValidToken(): void {
     this.#caller.requireValidToken();
+  }
+
+  confirmRights(): Promise<void> {
+    return this.#caller.confirmRights();
   }
 
   get overLimit(): RegistryError | undefined {

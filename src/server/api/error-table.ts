@@ -35,6 +35,11 @@ export function statusOf({ code, field }: RegistryError): StatusCodes {
   return errorTable[isErrorCode(code) ? code : 'internal_error'];
 }
 
+/** @param status an HTTP status or a gRPC status */
+export function isUnauthorizedStatus(status: number): boolean {
+  return status === errorTable.unauthorized.http || status === errorTable.unauthorized.grpc;
+}
+
 /** Returns the seconds that a client should wait before it retries, or `null` if waiting does not help. */
 export function retryAfterSeconds(error: RegistryError): number | null {
   const { http } = statusOf(error);

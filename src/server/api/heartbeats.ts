@@ -47,6 +47,7 @@ export async function renewAll(
   const { registry, metrics } = services;
   try {
     const result = await renewAllowed(services, instances, options, caller);
+    if (result.failed.some(({ error }) => error === 'forbidden')) await caller.confirmRights();
     for (const each of result.failed) noteRefusal(registry, options.client, each.error, each);
     const failed = result.failed.filter(({ error }) => error !== 'validation_error');
     metrics?.heartbeatsServed(result.renewed, failed.length);

@@ -21,6 +21,12 @@ export interface Permissions {
   /** Returns the error to send if the caller lacks a right on keys. @param action such as `read the key "a"` */
   refusalTo(action: string): RegistryError;
   /**
+   * Resolves when this member has caught up, and the rights of `identity` still hold. An operation calls this before it
+   * reports a lacking right in its result, unless `refusalToChange` has returned the refusal.
+   * @throws RegistryError `service_unavailable` if the rights have changed, or if this member cannot tell
+   */
+  confirmRights(): Promise<void>;
+  /**
    * Returns the options for a write to one service, with the environments that the caller has for that service. An
    * operation needs this if its input does not name the service.
    */

@@ -89,11 +89,15 @@ export function checkQuery(
 }
 
 export function checkListing({ scope }: { readonly scope: ListingScope }, reader: Reader): void {
+  if (scope.of === 'service' && !mayList(reader.readLimit, scope)) checkLookup(scope, reader);
+}
+
+export function mayList(limit: ReadLimit, scope: ListingScope): boolean {
   // Consul's API reads the instances that stand for the nodes as a list, and a list is filtered.
   // Its lists that are always empty read a service without a name.
-  if (scope.of !== 'service' || standsForNodes(scope.name) || scope.name === '') return;
+  if (scope.of !== 'service' || standsForNodes(scope.name) || scope.name === '') return true;
   const other = scope.standIn ?? scope.distinctName;
-  if (other === undefined || !mayLookUp(reader.readLimit, other)) checkLookup(scope, reader);
+  return mayLookUp(limit, scope.name) || (other !== undefined && mayLookUp(limit, other));
 }
 
 /**

@@ -30,6 +30,7 @@ export async function changeSource(
   const { change, refused: invalid } = parseSourceChange(input);
   const refused = [...invalid];
   const put = withoutRefused(change.put, (each) => allowed(each, services, caller), refused);
+  if (refused.length > invalid.length) await caller.confirmRights();
   const sources = requireSources(services);
   const apply = sources.applyChange ?? sources.change;
   const result = await apply.call(sources, { ...change, put }, options);

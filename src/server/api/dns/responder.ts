@@ -2,9 +2,9 @@ import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { type Name, parseHost, parseName, reversedAddress, zones } from '../../../shared/listeners/dns-names.ts';
 import { encodeNameless, encodeRecord, type Query, type Response } from '../../../shared/listeners/dns-packets.ts';
-import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { keyOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { mayList } from '../access/limited-readers.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 import {
@@ -113,9 +113,10 @@ class Lookup {
         const scope = scopeOfService(name.service, datacenter);
         const asked = this.#onlyPassing ? { ...name, onlyPassing: true } : name;
         const view = answersView(asked, servedTypes.has(type) ? type : '', domain);
-        const read = () =>
-          andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
-        return this.#call.identity.readLimit ? unlessHidden(read) : read();
+        // A hidden service is answered like an unknown name, and also at once while the cluster has no leader.
+        const { readLimit } = this.#call.identity;
+        if (readLimit && !mayList(readLimit, scope)) return null;
+        return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
       }
       case 'node': {
         // A sync copies no nodes, so those of other regions have no names here.
@@ -155,16 +156,6 @@ class Lookup {
       if (negative?.code !== 'NOERROR') negative = response;
     }
     return negative;
-  }
-}
-
-/** A service that the caller's token may not read is answered like an unknown name. */
-async function unlessHidden(read: () => Eventually<Answers>): Promise<Answers> {
-  try {
-    return await read();
-  } catch (error) {
-    if (isBeyondReadLimit(error)) return null;
-    throw error;
   }
 }
 

@@ -72,7 +72,8 @@ function readerOf(call: Call): McpReader {
     },
     run(operation, input, freshness) {
       // Tools try reports that they can do without, which must not count as refused requests.
-      if (call.identity.readLimit && !operation.forLimitedReaders) throw reportRefusal(call.identity);
+      if (call.identity.readLimit && !operation.forLimitedReaders)
+        return call.confirmRights().then(() => Promise.reject(reportRefusal(call.identity)));
       return call.run(operation, input, freshness);
     },
     explain: (thrown) => call.explain(thrown),
