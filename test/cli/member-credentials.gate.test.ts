@@ -6,8 +6,17 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createProgram } from '../../src/cli/program.ts';
+import { exitCodes } from '../../src/cli/terminal/exit-codes.ts';
+import { newToken } from '../../src/server/api/access/secrets.ts';
 import { clusterSecret } from '../harness/cluster.ts';
-import { adminToken, instanceOf, type Secured, startSecured, temporaryDirectory } from '../server/security/secured.ts';
+import {
+  adminToken,
+  ca,
+  instanceOf,
+  type Secured,
+  startSecured,
+  temporaryDirectory,
+} from '../server/security/secured.ts';
 import { run } from './command-line.ts';
 
 const ignore = (): void => {};
@@ -101,14 +110,61 @@ describe.each([
   });
   afterAll(() => member.stop());
 
+  /** Returns the samples that the alert `ManifestTokenRejected` reads, and those of the denied requests. */
+  const rejections = async (): Promise<readonly string[]> =>
+    (await member.ask(adminToken, 'GET', '/v1/metrics')).body.match(/^.*(status="401"|code="16"|denied_total\{).*$/gm);
+
+  test.each([
+    ['a wrong token', newToken(), 'GET', '/v1/whoami'],
+    ['no token', null, 'DELETE', '/v1/services/web/web-1'],
+  ])('a request with %s counts as rejected', async (_name, token, method, path) => {
+    const before = await rejections();
+    await member.ask(token, method, path);
+    expect((await rejections()).filter((sample) => !before.includes(sample))).toEqual([
+      expect.stringContaining('status="401"'),
+      expect.stringContaining('denied_total{error="unauthorized"}'),
+    ]);
+  });
+
+  test.each(['token list', 'deregister web web-1', 'status'])('%s prefers a flag to the variables', async (words) => {
+    const tokenFile = join(directory.path, 'admin.token');
+    writeFileSync(tokenFile, adminToken, { mode: 0o600 });
+    const reader = await member.create(`reader-${words.split(' ')[0]}`);
+    for (const flags of [
+      ['--token', adminToken],
+      ['--token-file', tokenFile],
+    ]) {
+      for (const environment of [
+        { MANIFEST_AUTH_TOKEN: reader },
+        { MANIFEST_AUTH_TOKEN_FILE: `${tokenFile}.missing` },
+      ]) {
+        await member.ask(adminToken, 'POST', '/v1/services', instanceOf('web'));
+        const args = [...words.split(' '), '--url', member.url, '--cluster-secret-file', secretFile, ...flags];
+        const { code, err } = await run(args, { environment });
+        expect(code, err).toBe(0);
+      }
+    }
+  });
+
+  test('an admin command does not replace the token of a flag by that of a variable', async () => {
+    const caFile = join(directory.path, 'ca.pem');
+    writeFileSync(caFile, [ca].flat().join('\n'));
+    const list = async (token: string, environment: Record<string, string>) =>
+      (await run(['token', 'list', '--url', member.url, '--ca', caFile, '--token', token], { environment })).code;
+    expect(await list(adminToken, { MANIFEST_AUTH_TOKEN: await member.create('apps', { write: ['*'] }) })).toBe(0);
+    expect(await list('wrong', { MANIFEST_AUTH_TOKEN: adminToken })).toBe(exitCodes.unauthorized);
+    expect(await list('wrong', { MANIFEST_CONFIG: config })).toBe(exitCodes.unauthorized);
+  });
+
   // `mcp` takes over the standard input of the process. It gets its client in the same way as `wait`, and so do the syncs,
   // which need another system.
   test.each(commands.map(([name]) => name).filter((name) => name !== 'mcp' && !name.startsWith('sync ')))(
-    '%s needs only MANIFEST_CONFIG',
+    '%s needs only MANIFEST_CONFIG, and counts as no rejected token',
     async (name) => {
       await member.ask(adminToken, 'POST', '/v1/services', instanceOf('web'));
       if (name === 'lock') await member.ask(adminToken, 'PUT', '/v1/locks/taken/claims/0123456789abcdef', {});
       const [args = '', exitCode = 0] = runs[name] ?? [];
+      const rejectedBefore = await rejections();
       const signals = new EventEmitter();
       const { code, out, err } = await run(`${name} ${args}`.trim().split(' '), {
         environment: { MANIFEST_CONFIG: config },
@@ -118,6 +174,7 @@ describe.each([
       // On a busy machine, `doctor` rightly finds a slow lease clock. Its report still shows that it was admitted.
       if (name === 'doctor') expect(out).toMatch(/^node-1 .* leader/m);
       else expect(code, out + err).toBe(exitCode);
+      expect(await rejections()).toEqual(rejectedBefore);
     },
   );
 

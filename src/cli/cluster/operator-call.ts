@@ -58,10 +58,7 @@ export async function callAsOperator(
   leaving?: string,
 ): Promise<AsyncIterable<Uint8Array>> {
   const given = (await givenTokenOf(flags)) ?? undefined;
-  // The admin token from the cluster secret is tried first, because a token in a variable often allows only writes. If
-  // a flag gives a token from `token create`, only that token is used.
-  const ofMembers = flags.hasTokenFlag && given?.startsWith(tokenPrefix) ? [] : operatorTokensOf(flags);
-  const [authToken, ...others] = new Set([...ofMembers, ...(given ? [given] : [])]);
+  const [authToken, ...others] = new Set(tokensToTry(flags, given));
   const addresses = await workingFirst(flags, given, leaving);
   let calling = callFirst(addresses, request, { authToken, ca: readCa(flags) });
   for (const other of others) {
@@ -71,6 +68,15 @@ export async function callAsOperator(
     });
   }
   return calling;
+}
+
+/** Returns the tokens for an admin request. The next token is sent only after a 401. */
+function tokensToTry(flags: OperatorFlags, given: string | undefined): readonly string[] {
+  if (!given) return operatorTokensOf(flags);
+  // A token in a variable often allows only writes, so the admin token comes first.
+  if (!flags.hasTokenFlag) return [...operatorTokensOf(flags), given];
+  // If a member refuses the shared token, its message advises adding --cluster-secret-file.
+  return flags.clusterSecretFile && !given.startsWith(tokenPrefix) ? [given, ...operatorTokensOf(flags)] : [given];
 }
 
 /** Works like `callAsOperator`, and parses the body as JSON. */

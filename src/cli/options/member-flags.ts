@@ -71,10 +71,8 @@ export function optionsOfMembers({
   clusterSecretFile,
 }: MemberFlags): readonly [MemberOptions, ...MemberOptions[]] {
   const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
-  // If a configuration file is used, the token variables hold the user's own token. They are cleared here, so that they
-  // do not conflict with the member's token in the file.
-  const ofUser = config || process.env[configVariable] ? { MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' } : {};
-  const environment = { ...process.env, ...ofUser };
+  // For a command, these variables hold the user's own token, and not that of the member.
+  const environment = { ...process.env, MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' };
   const optionsAt = (place: ServeFlags): MemberOptions =>
     readWith(readOptions, { ...(config && { config }), clusterSecretFile, ...place }, environment);
   return [optionsAt({}), ...ofDev.map(optionsAt)];

@@ -39,6 +39,12 @@ export function gatherOptions(
   for (const [name, text] of Object.entries(sources.flags)) {
     if (text !== undefined) given.set(name, { form: 'flag', text: text.trim() });
   }
+  // A secret and its file are two forms of one option, so the flag of either form replaces both.
+  for (const forms of ['auth-token', 'cluster-secret'].map((name) => [name, `${name}-file`])) {
+    const ofFlags = forms.filter((name) => sources.flags[name]?.trim());
+    if (ofFlags.length === 0) continue;
+    for (const name of forms) if (!ofFlags.includes(name)) given.delete(name);
+  }
   for (const [name, option] of given) {
     const problem = problemOfText(name, option, (each) => warnings.push(`${asWritten(name, option)}: ${each}`));
     if (problem !== null) problems.push(`${asWritten(name, option)}: ${problem}`);

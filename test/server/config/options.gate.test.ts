@@ -370,6 +370,20 @@ describe('a configuration file', () => {
   });
 });
 
+describe('a secret of a flag', () => {
+  const [ofFlag, ofVariable] = ['0123456789abcdef'.repeat(3), 'fedcba9876543210'.repeat(3)];
+
+  it.each([
+    ['auth-token', 'MANIFEST_AUTH_TOKEN', 'authTokens'],
+    ['cluster-secret', 'MANIFEST_CLUSTER_SECRET', 'clusterSecrets'],
+  ] as const)('replaces the other form of %s in a variable', (name, variable, key) => {
+    const withFile = { flags: { [`${name}-file`]: fileWith(ofFlag) }, environment: { [variable]: ofVariable } };
+    expect(readOptions(withFile)[key]).toEqual([ofFlag]);
+    const withText = { flags: { [name]: ofFlag }, environment: { [`${variable}_FILE`]: fileWith(ofVariable) } };
+    expect(readOptions(withText)[key]).toEqual([ofFlag]);
+  });
+});
+
 describe('a token', () => {
   it('given itself and in a file is refused, and is not shown', () => {
     const flags = { 'auth-token': 'hush-hush', 'auth-token-file': fileWith('other') };
