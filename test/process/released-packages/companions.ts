@@ -62,14 +62,14 @@ export async function startCompanions(
     (await send('GET', `services?status=up&${query}`)).map(({ id }: { id: string }) => id);
   const copy = async (id: string): Promise<void> => {
     await call(abroadUrl, 'POST', '/v1/services', registration('far', id, { permanent: true }));
-    await until(`the copy of ${id}`, async () => (await listUp('name=far&datacenter=abroad')).includes(id));
+    await until(`the copy of ${id}`, async () => (await listUp('name=far&datacenter=abroad')).includes(`abroad-${id}`));
   };
   await copy('before');
   return {
     gatewayUrl,
     async expectWorking() {
       await copy('later');
-      expect(await listUp('name=far&datacenter=abroad')).toEqual(['before', 'later']);
+      expect(await listUp('name=far&datacenter=abroad')).toEqual(['abroad-before', 'abroad-later']);
       expect((await call(agentUrl, 'PUT', '/v1/agent/service/register', { Name: 'later' })).status).toBe(200);
       await until("the agent's new service", async () => (await listUp('name=later')).length === 1);
       expect((await call(agentUrl, 'GET', '/v1/health/service/app-hosted?passing')).body).toHaveLength(1);
