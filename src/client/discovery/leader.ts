@@ -17,5 +17,5 @@ export function leaderAmong(instances: readonly InstanceRecord[], environment?: 
     const message = `The service "${candidates[0]?.name}" elects a leader in each of several environments. Pass the environment as the second argument.`;
     throw invalidParameter('environment', message);
   }
-  return leaders.find(({ metadata }) => metadata?.environment === environment) ?? leaders[0] ?? null;
+  return leaders[0] ?? null;
 }

@@ -7,7 +7,6 @@ import { ManifestClient as Client, type ClientSettings, type MemberAddresses } f
 import { grpcTransport } from './grpc-member.ts';
 
 export * from '../exports.ts';
-export * from './deprecated-client.ts';
 
 export class ManifestClient extends Client {
   /**

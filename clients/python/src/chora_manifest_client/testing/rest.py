@@ -131,7 +131,7 @@ class RestApi:
             return operations[method](call)
         content = call.json()
         if isinstance(content, dict):
-            content.pop("reason", None)  # a client repeats a write without its reason if an earlier release rejects that
+            content.pop("reason", None)  # a member also takes a write with another reason for a repetition
         if method == "POST" and isinstance(content, dict):
             content = {**content, "lease_id": None}  # a repeated registration can have a lease
         write = (self.state.identity, key, method, *call.path, json.dumps(content, sort_keys=True))
