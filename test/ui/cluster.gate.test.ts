@@ -4,6 +4,7 @@ import type { FigureHistory } from '../../src/shared/model/figures.ts';
 import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
+import { advising } from '../harness/advice.ts';
 import { startCluster } from '../harness/cluster.ts';
 import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
@@ -108,7 +109,7 @@ describeInBrowser('the page of the cluster', () => {
         ...(await response.json()),
         node: 'node-2',
         leader: null,
-        advice: 'node-2 was removed. Stop it.',
+        ...advising('node-2 was removed. Stop it.', { code: 'removed', members: ['node-2'] }),
       };
       await route.fulfill({ response, json: status });
     };

@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { advising } from '../harness/advice.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { isLongRun } from '../long-run.ts';
@@ -204,7 +205,7 @@ describeInBrowser('the overview', () => {
     await page.route('**/v1/cluster', async (route) => {
       const response = await route.fetch();
       const advice = 'Almost no disk space is left on node-1.';
-      await route.fulfill({ response, json: { ...(await response.json()), advice } });
+      await route.fulfill({ response, json: { ...(await response.json()), ...advising(advice) } });
     });
   }
 

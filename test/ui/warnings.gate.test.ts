@@ -1,6 +1,7 @@
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/shared/model/service.ts';
+import { advising } from '../harness/advice.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
@@ -25,7 +26,7 @@ describeInBrowser('a cluster whose members all respond', () => {
   it('reports in the headline and to screen readers that it needs attention', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url);
-    await reloadWithStatus(page, (status) => ({ ...status, advice: 'node-1 cannot save backups.' }));
+    await reloadWithStatus(page, (status) => ({ ...status, ...advising('node-1 cannot save backups.') }));
     await page.getByText('node-1 cannot save backups.').waitFor();
     expect(await page.locator('.problems').getByRole('status').textContent()).toContain('The cluster needs attention.');
     expect(await page.locator('h1').textContent()).toBe('The cluster needs attention.');

@@ -3,7 +3,7 @@ import type { Founder, NodeId, RaftStatus } from '../../consensus/raft/types.ts'
 import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { writeBlockers } from '../../shared/model/advice/commit-ability.ts';
-import { type Finding, findingsOf, isReminder } from '../../shared/model/advice/findings.ts';
+import { type Finding, isReminder } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import { isXdsOmission } from '../../shared/model/advice/xds-omissions.ts';
 import type { MemberStatus } from '../../shared/model/service.ts';
@@ -119,8 +119,8 @@ export function alertsIn(situation: Situation): readonly Finding[] {
   // Problems with data are shown during an outage too, because they can be its cause or make a restart dangerous. They
   // include stopped members, which may be unable to start again.
   const ofData = memberIds(raft.membership).flatMap((id) => {
-    const { dataFindings = [], dataAdvice = '' } = reports.get(id)?.report ?? {};
-    return reported(id, dataFindings, dataAdvice).filter(({ code }) => !credentialCodes.includes(code));
+    const { dataFindings = [] } = reports.get(id)?.report ?? {};
+    return dataFindings.filter(({ code }) => !credentialCodes.includes(code));
   });
   return found(
     hangingDisk(situation),
@@ -367,17 +367,9 @@ function rejectedClients({ self, raft, reports }: Situation): readonly Finding[]
   for (const id of [self, ...memberIds(raft.membership)]) {
     const { reachable, report } = reports.get(id) ?? {};
     if (!reachable || !report?.clientAdvice) continue;
-    return reported(id, report.clientFindings, report.clientAdvice).filter((each) => !isXdsOmission(each));
+    return report.clientFindings.filter((each) => !isXdsOmission(each));
   }
   return [];
-}
-
-/**
- * Returns the findings that a member reported. Members of earlier releases report only a text, from which they are
- * derived.
- */
-function reported(id: NodeId, findings: readonly Finding[], advice: string): readonly Finding[] {
-  return findingsOf({ node: id, members: [{ id }], findings, advice });
 }
 
 function hears({ reports }: Situation, id: NodeId): boolean {

@@ -833,20 +833,15 @@ test('a member reports the problems of its data, and does not advise a restart w
   expect(cluster.ownReport()).toMatchObject({ dataFindings: cluster.alerts, dataAdvice: adviceOf(cluster.alerts) });
 });
 
-test.each([
-  ['this', { dataFindings: [finding('missing-files', ['a'], ['member.json'])] }],
-  ['an earlier', { dataAdvice: 'Do not restart a.' }],
-])(
-  'a problem with the data of a member of %s release is known at the others, even after it has stopped',
-  (_, report) => {
-    cluster.heard('a', reportOf(report));
-    cluster.exited('a');
-    expect(alerts()).toBe('missing-files a');
-  },
-);
+test('a problem with the data of a member is known at the others, even after it has stopped', () => {
+  cluster.heard('a', reportOf({ dataFindings: [finding('missing-files', ['a'], ['member.json'])] }));
+  cluster.exited('a');
+  expect(alerts()).toBe('missing-files a');
+});
 
 test('the status names another member that rejects clients, without an alert, while it runs', async () => {
-  cluster.heard('a', reportOf({ clientAdvice: 'This member rejected a heartbeat.' }));
+  const rejected = { code: 'other', members: ['a'], message: 'a rejected a heartbeat.' };
+  cluster.heard('a', reportOf({ clientFindings: [rejected], clientAdvice: rejected.message }));
   expect([(await cluster.status()).advice, alerts()]).toEqual(['a rejected a heartbeat.', '']);
   cluster.exited('a');
   expect(await codes()).toBe('');

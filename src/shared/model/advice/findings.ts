@@ -32,20 +32,9 @@ export function adviceOf(findings: readonly Finding[]): string | null {
   return texts.length === 0 ? null : texts.reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`);
 }
 
-interface Diagnosed extends Pick<ClusterStatus, 'node' | 'advice' | 'findings'> {
-  readonly members: readonly { readonly id: string }[];
-}
+type Diagnosed = Pick<ClusterStatus, 'findings'>;
 
-/** Returns the findings of a status. For a status of an earlier release, it derives them from the advice text. */
-export function findingsOf({ node, advice, findings = [], members }: Diagnosed): readonly Finding[] {
-  return findings.length > 0
-    ? findings
-    : findingsInText(
-        advice ?? '',
-        node,
-        members.map(({ id }) => id),
-      );
-}
+export const findingsOf = ({ findings = [] }: Diagnosed): readonly Finding[] => findings;
 
 /** These findings say whether a member without a leader answers from its disk, and how old that data is. */
 const diskCodes: readonly string[] = [
@@ -57,7 +46,7 @@ const diskCodes: readonly string[] = [
 /** These findings name a way around the limit of a token that may read only some services. */
 export const undoneLimitCodes = ['anonymous-undoes-limits', 'dns-undoes-limits'] as const satisfies FindingCode[];
 
-/** Released clients take any other code for a problem, so a new kind of warning needs its own field in the status. */
+/** Programs of 0.8.0 take any other code for a problem, so a new kind of warning needs its own field in the status. */
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   ...undoneLimitCodes,
   'peers-reminder',
@@ -81,31 +70,3 @@ export const diskTextOf = (status: Diagnosed) =>
   adviceOf(findingsOf(status).filter(({ code }) => diskCodes.includes(code)));
 
 export const reminderOf = (status: Diagnosed) => adviceOf(findingsOf(status).filter(isReminder));
-
-/**
- * Derives findings from an advice text. Earlier releases send only the text, and their gateways pass on only the text.
- * No other code may search advice for phrases. The first finding gets the whole text of the problems as its message.
- * @param node the member that wrote the text
- * @param ids the members that the text can name
- */
-function findingsInText(advice: string, node: string, ids: readonly string[]): readonly Finding[] {
-  const [reminder] = /No restart is needed, but .*? loses its data directory\)\./.exec(advice) ?? [];
-  // "This member" is replaced by its name, because the user may have asked a different member.
-  const text = advice
-    .replace(reminder ?? '', '')
-    .replace(/(?:(\S+): )?this member\b/gi, (_, label) =>
-      ids.includes(label) ? label : `${label ? `${label}: ` : ''}${node}`,
-    )
-    .trim();
-  // Advice about --peers lists all members, which does not mean that they have a problem.
-  const words = text.replace(/with the addresses of .*?\.(?= |$)/g, '').split(/[.,:]?(?: |$)/);
-  const damaged = ids.filter((id) => [',', '.'].some((end) => text.includes(`Do not restart ${id}${end}`)));
-  const named = ids.filter((id) => words.includes(id) && !damaged.includes(id));
-  const found: [FindingCode | 'other', readonly string[]][] = [];
-  if (text.includes(`${node} was removed from the cluster`)) found.push(['removed', [node]]);
-  if (text.includes('fewer than a majority of the members are running')) found.push(['no-majority', named]);
-  if (damaged.length > 0) found.push(['missing-files', damaged]);
-  if (text !== '' && (named.length > 0 || found.length === 0)) found.push(['other', named]);
-  const findings = found.map(([code, members], i) => ({ code, members, message: i === 0 ? text : '' }));
-  return reminder ? [...findings, { code: 'peers-reminder', members: [node], message: reminder }] : findings;
-}

@@ -61,8 +61,7 @@ const refusalText = (reason: string) => `The reason for one refusal is ${JSON.st
 
 /**
  * Builds the message for each finding code from the members that the finding is about and from further facts. A message
- * has at most three sentences; docs/ has the details. Earlier releases search for the phrases that `findingsInText`
- * knows, so these phrases must not change.
+ * has at most three sentences; docs/ has the details.
  */
 const describe = {
   // A member waits for its cluster.

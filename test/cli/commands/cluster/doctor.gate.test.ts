@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { finding } from '../../../../src/shared/model/advice/sentences.ts';
+import { advising } from '../../../harness/advice.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf } from '../../scripted-member.ts';
 
@@ -58,7 +59,7 @@ node-3      ok      follower, disk write 1.9 ms
 });
 
 test('shows a problem that only one member knows', async () => {
-  responses[2] = { advice: 'The history of node-3 cannot be stored.' };
+  responses[2] = advising('The history of node-3 cannot be stored.');
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-3: problem: .* cannot be stored\.$/)]);
 });
 
@@ -85,7 +86,7 @@ test('blames only the given member if it is far behind', async () => {
 });
 
 test('blames the given member if it is the one without a leader', async () => {
-  responses[0] = { leader: null, advice: 'Check the firewall.' };
+  responses[0] = { leader: null, ...advising('Check the firewall.') };
   expect(await complaints()).toEqual([
     1,
     expect.stringMatching(/^node-1: problem: .* has no leader: Check the firewall/),
@@ -140,7 +141,7 @@ test('warns about different versions and too few voters, with exit code 0', asyn
 });
 
 test('does not take a member of another cluster at an announced address for its own', async () => {
-  responses[1] = { cluster_identity: 'beef', term: 99, advice: 'Not about this cluster.' };
+  responses[1] = { cluster_identity: 'beef', term: 99, ...advising('Not about this cluster.') };
   expect(await complaints()).toEqual([0, expect.stringMatching(/^node-2: warning: .* was not checked/)]);
 });
 
@@ -180,7 +181,7 @@ test('a bundle replaces an earlier bundle, but no other file', async () => {
 
 test('does not mention tolerated failures without a leader', async () => {
   reported = servers.map(() => ({ role: 'waiting' }));
-  responses = servers.map(() => ({ leader: null, failures_tolerated: 0, advice: 'Restore a backup.' }));
+  responses = servers.map(() => ({ leader: null, failures_tolerated: 0, ...advising('Restore a backup.') }));
   expect(await complaints()).toEqual([
     1,
     'cluster: problem: Restore a backup.',
@@ -202,7 +203,7 @@ test('status ends with the next step for a stopped member', async () => {
   expect(await status()).not.toContain('Next step');
   reported[2] = { reachable: false };
   expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* "chora-manifest member replace node-3 .*\n$/);
-  responses[0] = { advice: 'node-1 cannot save backups.' };
+  responses[0] = advising('node-1 cannot save backups.');
   expect(await status()).toContain('\n\nnode-3 does not respond. node-1 cannot save backups.\n');
   expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* "chora-manifest member replace node-3 .*\n$/);
 });
@@ -223,7 +224,7 @@ test('also points to the recovery if only the earlier voters of an interrupted c
   await servers[2]?.stop();
   reported = [{}, {}, { reachable: false }];
   const advice = 'no leader: fewer than a majority of the members are running and connected.';
-  responses[0] = responses[1] = { leader: null, failures_tolerated: 0, advice };
+  responses[0] = responses[1] = { leader: null, failures_tolerated: 0, ...advising(advice, { code: 'no-majority' }) };
   const { out } = await doctor();
   expect(out).toContain('lost for good, see "Recover from a lost majority"');
   expect(out).not.toContain('member replace');
@@ -251,7 +252,12 @@ test.each(['status', 'doctor'])('%s uses the address in the --config file of a m
 test('status begins with the removal of the member that responds, and does not advise a restore', async () => {
   const members = statusOf().members.map((member) => ({ ...member, reachable: false, rest_address: '' }));
   const advice = 'node-4 was removed from the cluster. Stop it, and delete its data directory.';
-  responses[0] = { node: 'node-4', leader: null, members, advice };
+  responses[0] = {
+    node: 'node-4',
+    leader: null,
+    members,
+    ...advising(advice, { code: 'removed', members: ['node-4'] }),
+  };
   expect(await run(['status', '--url', urls[0] ?? ''])).toEqual({
     code: 4,
     out: `node-4 was removed and is no longer a member\n\n${advice}\n`,
@@ -260,13 +266,17 @@ test('status begins with the removal of the member that responds, and does not a
 });
 
 test.each([null, 'node-2'])('status prefers any member to a removed one with the leader %s', async (leader) => {
-  responses[0] = { leader, term: 9, advice: 'node-1 was removed from the cluster.' };
+  responses[0] = {
+    leader,
+    term: 9,
+    ...advising('node-1 was removed from the cluster.', { code: 'removed', members: ['node-1'] }),
+  };
   responses[1] = { leader: null };
   expect(JSON.parse((await run(['status', '--url', urls.slice(0, 2).join(), '-o', 'json'])).out).node).toBe('node-2');
 });
 
 test('status of a member that waits to join does not describe a cluster that it does not know', async () => {
-  responses[0] = { node: 'node-4', leader: null, cluster_identity: null, advice: 'Waiting for the leader.' };
+  responses[0] = { node: 'node-4', leader: null, cluster_identity: null, ...advising('Waiting for the leader.') };
   const { out } = await run(['status', '--url', urls[0] ?? '']);
   expect(out).toBe('node-4 is waiting to join a cluster\n\nWaiting for the leader.\n');
 });
@@ -290,7 +300,7 @@ test('a reminder for the next start is a warning, and hides no problem of its me
   const reminder = finding('peers-reminder', ['node-2'], '--peers node-1=10.0.0.1:8503,node-2=10.0.0.2:8503');
   responses[1] = { findings: [reminder] };
   expect(await complaints()).toEqual([0, `node-2: warning: ${reminder.message}`]);
-  responses[1] = { advice: `The disk of node-2 is slow. ${reminder.message}` };
+  responses[1] = { findings: [...advising('The disk of node-2 is slow.').findings, reminder] };
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-2: problem: .*: The disk of node-2 is slow\.$/)]);
 });
 

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
+import { advising } from '../../../harness/advice.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
 import { operatorFor, type RestTestServer, startInside } from '../../../server/api/servers.ts';
 import { run } from '../../command-line.ts';
@@ -248,19 +249,20 @@ test('a member without a leader is asked after those that have one', async () =>
 test.each([
   [0, null, 'node-2 is drained. Do not stop it yet: the cluster tolerates no failure.\n'],
   [1, null, 'node-2 is drained. You can stop it now.\n'],
-  [1, 'Do not restart node-20, because …', 'node-2 is drained. You can stop it now.\n'],
+  [1, 'node-20', 'node-2 is drained. You can stop it now.\n'],
   [
     1,
-    'Do not restart node-2, because …',
+    'node-2',
     'node-2 is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n',
   ],
 ])(
-  'drain asks the member itself and reports whether it can stop (%i tolerated, advice %s)',
-  async (tolerated, advice, text) => {
+  'drain asks the member itself and reports whether it can stop (%i tolerated, files missing at %s)',
+  async (tolerated, damaged, text) => {
+    const advice = damaged ? advising('Files are missing.', { code: 'missing-files', members: [damaged] }) : {};
     const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
     const start = (node: string) =>
       ScriptedMember.start(() => ({
-        body: statusOf('node-3', { node, members, advice, failures_tolerated: tolerated }),
+        body: statusOf('node-3', { node, members, ...advice, failures_tolerated: tolerated }),
       }));
     const both = await Promise.all([start('node-1'), start('node-2')]);
     const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
@@ -386,7 +388,10 @@ test('a backup is not read from a pipe', async () => {
 test.each([[['remove', 'node-2', '--dry-run']], [['drain', 'node-2']]])(
   '%j does not rely on the old list of members that a removed one has',
   async (words) => {
-    const body = statusOf(null, { advice: 'node-1 was removed from the cluster. Stop it.' });
+    const body = statusOf(
+      null,
+      advising('node-1 was removed from the cluster. Stop it.', { code: 'removed', members: ['node-1'] }),
+    );
     const removed = await ScriptedMember.start(() => ({ body }));
     const { code, err } = await member(secret, ...words, '--url', removed.url);
     await removed.stop();
@@ -399,7 +404,11 @@ test.each([
   ['node-2', false, 'GET,DELETE,GET'],
 ])('remove keeps an intact voter while the others need one that lost files (%s)', async (id, isRefused, methods) => {
   const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
-  const body = statusOf('node-3', { node: 'node-3', members, advice: 'Do not restart node-2, because …' });
+  const body = statusOf('node-3', {
+    node: 'node-3',
+    members,
+    ...advising('Do not restart node-2, because …', { code: 'missing-files', members: ['node-2'] }),
+  });
   const asked = await ScriptedMember.start(() => ({ body }));
   const { code, err } = await member(secret, 'remove', id, '--url', asked.url);
   await asked.stop();

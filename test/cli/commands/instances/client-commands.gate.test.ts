@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { advising } from '../../../harness/advice.ts';
 import { run } from '../../command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember, type SeenRequest, statusOf } from '../../scripted-member.ts';
 
@@ -370,7 +371,7 @@ hint: to reach the cluster, use --url ${working.url}`;
   });
 
   it('shows the response of a member that has a leader, and warns about the others', async () => {
-    const cutOff = { ...statusOf(null), node: 'node-2', term: 9, advice: 'No connection to node-1.' };
+    const cutOff = { ...statusOf(null), node: 'node-2', term: 9, ...advising('No connection to node-1.') };
     const members = await Promise.all([cutOff, statusOf()].map((body) => ScriptedMember.start(() => ({ body }))));
     const [other, working] = members.map(({ url }) => url);
     const { code, out, err } = await run(['status', '--url', [other, stoppedUrl, working].join()]);
@@ -385,7 +386,7 @@ hint: to reach the cluster, use --url ${working.url}`;
   });
 
   it('reports only once that another member has no leader', async () => {
-    const electing = { ...statusOf(null), node: 'node-2', advice: 'no leader: the members are electing one' };
+    const electing = { ...statusOf(null), node: 'node-2', ...advising('no leader: the members are electing one') };
     const members = await Promise.all([electing, statusOf()].map((body) => ScriptedMember.start(() => ({ body }))));
     const urls = members.map(({ url }) => url);
     const { err } = await run(['status', '--url', urls.join()]);
@@ -394,8 +395,13 @@ hint: to reach the cluster, use --url ${working.url}`;
   });
 
   it('shows the response of a member that takes part when nobody leads', async () => {
-    const removed = { ...statusOf(null), node: 'node-9', term: 9, advice: 'node-9 was removed from the cluster.' };
-    const bodies = [removed, { ...statusOf(null), advice: 'no leader: start node-2' }];
+    const removed = {
+      ...statusOf(null),
+      node: 'node-9',
+      term: 9,
+      ...advising('node-9 was removed from the cluster.', { code: 'removed', members: ['node-9'] }),
+    };
+    const bodies = [removed, { ...statusOf(null), ...advising('no leader: start node-2') }];
     const members = await Promise.all(bodies.map((body) => ScriptedMember.start(() => ({ body }))));
     const { out, err } = await run(['status', '--url', members.map(({ url }) => url).join()]);
     await Promise.all(members.map((member) => member.stop()));
@@ -408,7 +414,7 @@ hint: to reach the cluster, use --url ${working.url}`;
     const statuses = [null, '--peers lacks node-3.', advice, advice].map((text, index) => ({
       ...statusOf(),
       node: `node-${index + 1}`,
-      advice: text,
+      ...(text && advising(text)),
     }));
     const members = await Promise.all(statuses.map((body) => ScriptedMember.start(() => ({ body }))));
     const [first, second, third, fourth] = members.map(({ url }) => url);

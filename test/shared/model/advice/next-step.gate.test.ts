@@ -3,6 +3,7 @@ import { nextStep } from '../../../../src/shared/model/advice/next-step.ts';
 import { finding } from '../../../../src/shared/model/advice/sentences.ts';
 import { roleOf } from '../../../../src/shared/model/member-role.ts';
 import type { MemberStatus } from '../../../../src/shared/model/service.ts';
+import { advising } from '../../../harness/advice.ts';
 
 /** A cluster whose members all run. */
 function statusOf(count: number, failures_tolerated: number) {
@@ -44,29 +45,25 @@ it('recommends to restart a silent member, whose process can still exist', () =>
 });
 
 it('names silent members even if there is other advice, except without a leader: then the advice names them', () => {
-  const advised = { ...oneSilent, advice: 'almost no disk space is left on node-3' };
+  const advised = { ...oneSilent, ...advising('almost no disk space is left on node-3') };
   expect(nextStep(advised)).toMatch(/^Restart node-2, or .* Almost no disk space is left on node-3\.$/);
-  expect(nextStep({ ...advised, leader: null, advice: 'no leader: start node-2' })).toBe('No leader: start node-2.');
+  expect(nextStep({ ...advised, leader: null, ...advising('no leader: start node-2') })).toBe(
+    'No leader: start node-2.',
+  );
 });
 
 it('does not promise that a restart is enough for a silent member that the advice is about', () => {
-  expect(nextStep({ ...oneSilent, advice: 'Do not restart node-2.' })).toBe(
-    'Do not restart node-2. node-2 does not respond: follow this advice first.',
-  );
-  expect(nextStep({ ...oneSilent, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
+  expect(
+    nextStep({ ...oneSilent, ...advising('Do not restart node-2.', { code: 'missing-files', members: ['node-2'] }) }),
+  ).toBe('Do not restart node-2. node-2 does not respond: follow this advice first.');
+  expect(
+    nextStep({ ...oneSilent, ...advising('Do not restart node-20.', { code: 'missing-files', members: ['node-20'] }) }),
+  ).toContain('Restart node-2, or');
 });
 
 it('recommends restarting a silent member after the advice about it: free disk space does not start it', () => {
   const findings = [finding('disk-almost-full', ['node-2'])];
   expect(nextStep({ ...oneSilent, findings })).toMatch(/first\. If that does not help, restart node-2\.$/);
-});
-
-it('does not refer to advice of an earlier release that only lists a silent member among all addresses', () => {
-  const list = 'with the addresses of node-1, node-2 and node-3.';
-  const step = (advice: string) => nextStep({ ...oneSilent, advice });
-  expect(step(`--peers names only node-1. Start it ${list}`)).toContain('Restart node-2, or');
-  expect(step(`--peers lacks node-2. Start this member ${list}`)).toContain('follow this advice first');
-  expect(step(`Start it ${list} Do not restart node-2.`)).not.toContain('Restart node-2');
 });
 
 it('reports that a new member does not vote yet', () => {
@@ -76,20 +73,17 @@ it('reports that a new member does not vote yet', () => {
   expect(joining.map(roleOf).slice(2)).toEqual(['follower', 'follower (learner)']);
 });
 
-it('names the member in the advice of an earlier release: the page can read from another one than that in its address', () => {
-  const advice = 'Check the --peers of this member. This member waits. node-3: This member rejected writes.';
-  expect(nextStep({ ...statusOf(3, 1), advice })).toBe(
-    'Check the --peers of node-1. node-1 waits. node-3 rejected writes.',
-  );
-});
-
 it('explains what to do if silent members are lost for good', () => {
   const { members, ...status } = statusOf(3, 0);
   const running = (count: number) => members.map((member, i) => ({ ...member, reachable: i < count }));
   expect(nextStep({ ...status, members: running(2) })).toMatch(
     /If its data is lost, replace it: run "chora-manifest member replace node-3 /,
   );
-  const outage = { ...status, leader: null, advice: 'no leader: fewer than a majority of the members are running' };
+  const outage = {
+    ...status,
+    leader: null,
+    ...advising('no leader: fewer than a majority of the members are running', { code: 'no-majority' }),
+  };
   expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Recover from a lost majority"/);
 });
 

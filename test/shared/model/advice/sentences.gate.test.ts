@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { adviceOf, findingsOf } from '../../../../src/shared/model/advice/findings.ts';
+import { adviceOf } from '../../../../src/shared/model/advice/findings.ts';
 import { type FindingCode, finding, findingCodes } from '../../../../src/shared/model/advice/sentences.ts';
 
 /** A list of one word can stand for every kind of fact, and selects the longest form of a message. */
@@ -36,15 +36,3 @@ test('a message has at most three sentences, and names only sections that exist'
     }
   }
 });
-
-test.each(['removed', 'no-majority', 'missing-files', 'peers-reminder'] as const)(
-  'the text of %s has the phrase that earlier releases search for',
-  (code) => {
-    const { message } = findingWith(code, ['a']);
-    expect(findingsOf({ node: 'a', members: [{ id: 'a' }], advice: message })[0]).toEqual({
-      code,
-      members: ['a'],
-      message,
-    });
-  },
-);
