@@ -15,21 +15,15 @@ import {
   isWrite,
   type KeyAmount,
   type KeysResult,
-  storesOnlyLocks,
   type TransactKeysCommand,
 } from '../../shared/replicated/keys/transactions.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { storeIsFull, toTransactionResult } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
+import { LockReserves, locksIn } from './lock-reserves.ts';
 import type { Readiness } from './readiness.ts';
 import { keysRequestId } from './writes/request-ids.ts';
 import { type WriteParts, Writes } from './writes/writes.ts';
-
-/**
- * Acquiring a lock may exceed the quota by these shares, so that a program which fills the store stops no election. A program
- * can also fill the store with locks, so each reserve of the sessions that would admit a session adds its own share.
- */
-const reserveForLocks = { any: 0.05, rare: 0.025, short: 0.05 } as const;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
@@ -41,6 +35,7 @@ export class LocalKeys implements KeyService {
   readonly #parts: WriteParts;
   readonly #writes: Writes;
   readonly #readiness: Readiness;
+  readonly #reserves: LockReserves;
   /** The index of the store when the blocking reads were last told of a change. */
   #announcedIndex = 0;
 
@@ -49,6 +44,7 @@ export class LocalKeys implements KeyService {
     this.#parts = parts;
     this.#writes = new Writes(context, parts);
     this.#readiness = this.#writes.readiness;
+    this.#reserves = new LockReserves(context);
   }
 
   get used(): KeyAmount {
@@ -106,30 +102,16 @@ export class LocalKeys implements KeyService {
     this.waiters.changed({ key: '', isPrefix: true });
   }
 
-  #commandOf(operations: readonly KeyOperation[]): TransactKeysCommand {
-    const { keys, bytes } = this.quota;
-    const reserve = storesOnlyLocks(operations) ? this.#reserveOfLocks(operations) : 0;
-    const quota = { keys: keys + Math.ceil(keys * reserve), bytes: bytes + Math.ceil(bytes * reserve) };
-    return { type: 'transact-keys', operations, quota };
-  }
-
-  #reserveOfLocks(operations: readonly KeyOperation[]): number {
-    const { sessions } = this.#context.state;
-    const shares = sessionIdsIn(operations).map((id) => {
-      const lease = sessions.find(id);
-      const reserves = lease ? sessions.reserves.forKeysOf(lease.session) : [];
-      return reserves.reduce<number>((share, reserve) => share + reserveForLocks[reserve], reserveForLocks.any);
-    });
-    return shares.length > 0 ? Math.min(...shares) : reserveForLocks.any;
-  }
-
   async #write(operations: readonly KeyOperation[], options: ServedOptions): Promise<KeysResult> {
-    await this.#writes.prepare(this.#commandOf(operations), options);
+    const commandWith = (quota: KeyAmount): TransactKeysCommand => ({ type: 'transact-keys', operations, quota });
+    await this.#writes.prepare(commandWith(this.quota), options);
     // The reserve depends on the session, which another member may have created a moment ago.
-    const isUnknown = (id: string) => !this.#context.state.sessions.find(id);
-    if (sessionIdsIn(operations).some(isUnknown) && this.fullness >= 1) await this.#readiness.catchUp(options);
-    const command = this.#commandOf(operations);
-    return this.#writes.send(command, ['keys'], options, keysRequestId(command, options));
+    const isUnknown = locksIn(operations).some(({ session }) => !this.#context.state.sessions.find(session));
+    if (isUnknown && this.fullness >= 1) await this.#readiness.catchUp(options);
+    return this.#reserves.withQuota(operations, this.quota, (quota) => {
+      const command = commandWith(quota);
+      return this.#writes.send(command, ['keys'], options, keysRequestId(command, options));
+    });
   }
 
   async #untilChanged(query: KeysQuery, { after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
@@ -171,10 +153,6 @@ export class LocalKeys implements KeyService {
     await this.#context.scheduler.turn(isPrefix ? 'long' : 'request', client);
     if (isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
   }
-}
-
-function sessionIdsIn(operations: readonly KeyOperation[]): string[] {
-  return operations.flatMap((step) => (step.verb === 'lock' ? step.session : []));
 }
 
 function queryOf(step: KeyOperation): KeysQuery {

@@ -16,8 +16,6 @@ export const levelFor = {
   /** An instance can drain, and has a weight. */
   drains: 5,
 
-  /** A member can be a standby or a read replica, and can rejoin with a new data directory. */
-  memberRoles: 6,
 
   /** The state has tokens with rights. */
   tokens: 7,
@@ -62,12 +60,8 @@ export const levelFor = {
   instanceBlocks: 10,
   /** A transaction of keys can have 128 operations, and can use `get-or-empty`. */
   largeTransactions: 10,
-  /** The quota of keys follows the option `max-keys`, and has a reserve for locks. */
-  keyQuota: 10,
   /** The revocation of a lock names its caller and a fencing token. */
   namedRevocations: 10,
-  /** The audit also has revoked locks and deleted folders of keys. */
-  clientAudit: 10,
   /** A copy from a peer region satisfies the option `validate-dependencies`. */
   copiedDependencies: 10,
   /** The candidates without an environment take part in the election of production. */
@@ -79,8 +73,6 @@ export const levelFor = {
   /** One command drains all instances of a node. */
   nodeDrains: 10,
 
-  /** A follower keeps serving while its disk is slow, with `unsynced` messages that earlier releases would take as stored. */
-  unsyncedFollowers: 11,
   /** A node cannot register under a name that another live agent holds. */
   exclusiveNodeNames: 11,
   /** A token and a command can be limited to a node, and tombstones and handovers record their node. */
@@ -126,8 +118,6 @@ export const levelFor = {
 
   /** The workers of a server drain together, and a dead id does not count beside its successor. */
   servers: 14,
-  /** A service of Consul's API gets a hashed native name if its usual one would clash. */
-  hashedNames: 14,
   /** A service without a stored roster keeps an empty one, instead of beginning again from the catalog. */
   emptyRosters: 14,
   /** The history on disk keeps one record for the routine changes of a mass restart. */

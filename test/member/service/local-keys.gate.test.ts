@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import type { ServedOptions } from '../../../src/shared/model/service.ts';
 import { type KeyOperation, type KeysQuery, maxValueBytes } from '../../../src/shared/replicated/keys/keys.ts';
+import type { SessionRequest } from '../../../src/shared/replicated/keys/sessions.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 
@@ -150,24 +151,24 @@ test.each([
 });
 
 test.each([
-  { ttlSeconds: 43_200, stored: 126, withoutTtl: true, short: true },
-  { ttlSeconds: 60, stored: 132, withoutTtl: false, short: true },
-])(
-  'a short session gets its key after sessions of $ttlSeconds s have filled the store with locks: $short',
-  async ({ ttlSeconds, stored, withoutTtl, short }) => {
-    const { clock, cluster, other, write } = await started({ maxKeys: 120 });
-    const terms = { name: '', node: 'a', creator: '', ttlText: '', lockDelayNs: 0, nodeChecks: [], checks: [] };
-    const lockKey = async (id: string, lifeMs: number | null) => {
-      const creating = cluster.member(other).sessions.create({ ...terms, id, lifeMs, behavior: 'delete' }, {});
-      await clock.during(creating, 'the session');
-      return write([{ ...set(id), verb: 'lock', session: id }]).then(Boolean, () => false);
-    };
-    let results = 0;
-    while (await lockKey(`result-${results}`, 2_000 * ttlSeconds)) results++;
-    expect(results).toBe(stored);
-    expect([await lockKey('without-ttl', null), await lockKey('short', 30_000)]).toEqual([withoutTtl, short]);
-  },
-);
+  ['sessions of a day', 86_400_000, 'delete', true, 126],
+  ['sessions of a minute', 120_000, 'delete', true, 132],
+  ['sessions of a minute that leave their keys', 120_000, 'release', true, 132],
+  ['one session without a TTL', null, 'release', false, 129],
+  ['one short session', 60_000, 'release', false, 135],
+] as const)('elections get their keys after %s filled the store', async (_title, lifeMs, behavior, areMany, stored) => {
+  const { clock, cluster, other, write } = await started({ maxKeys: 120 });
+  const terms = { name: '', node: 'a', creator: '', ttlText: '', lockDelayNs: 0, nodeChecks: [], checks: [] };
+  const lockKey = async (key: string, session: Pick<SessionRequest, 'id' | 'lifeMs' | 'behavior'>) => {
+    await clock.during(cluster.member(other).sessions.create({ ...terms, ...session }, {}), 'the session');
+    return write([{ ...set(key), verb: 'lock', session: session.id }]).then(Boolean, () => false);
+  };
+  let results = 0;
+  while (await lockKey(`result-${results}`, { id: `filler-${areMany ? results : 0}`, lifeMs, behavior })) results++;
+  expect(results).toBe(stored);
+  for (const [id, lifeMs] of Object.entries({ scheduler: 600_000, patroni: 30_000, untimed: null }))
+    expect(await lockKey(id, { id, lifeMs, behavior: 'delete' }), id).toBe(true);
+});
 
 test('a stale transaction reads without a majority, and reports its age', async () => {
   const { clock, cluster, follower, write } = await started();

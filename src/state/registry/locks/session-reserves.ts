@@ -27,7 +27,7 @@ function isShort({ lifeMs }: SessionRequest): boolean {
 }
 
 /** Similar sessions have this text in common. TTLs count as equal between two powers of two, because a program may compute them. */
-function kindOf({ creator, node, behavior, lifeMs }: SessionRequest): string {
+export function kindOf({ creator, node, behavior, lifeMs }: SessionRequest): string {
   return JSON.stringify([creator, node.toLowerCase(), behavior, Math.clz32(lifeMs ?? 0)]);
 }
 
