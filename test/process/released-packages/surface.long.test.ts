@@ -40,10 +40,30 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
 declare function none<T extends never>(): void;
 `;
 
+/** The changelog announces that these names are gone. The user docs of the latest release show none of them. */
+const removedExports = [
+  ...['ManifestGrpcClient', 'GrpcClientOptions', 'ClientCallOptions', 'Hold', 'ReadAnswer', 'RegistryService'],
+  ...['ClusterService', 'CallOptions', 'ReadOptions', 'StatusOptions', 'WatchOptions'],
+];
+const removedLines = removedExports.flatMap((name) =>
+  ['declares', 'has'].map((verb) => `client/grpc/index ${verb} ${name}`),
+);
+
+/** The paths of the removed fields, as a union of types. */
+const removedFields = [
+  ').hold',
+  'WatchCallOptions.hold',
+  '.unanswered',
+  'RegistryCalls.environment',
+  '.calls.environment',
+]
+  .map((end) => `\`\${string}${end}\``)
+  .join(' | ');
+
 describe('the latest release', () => {
   test.each(Object.entries(surface))('still has its %s', async (_, linesOf) => {
     const old = new Set(await linesOf(await buildPackage(latestRelease)));
-    const current = new Set(await linesOf(projectDirectory));
+    const current = new Set([...(await linesOf(projectDirectory)), ...removedLines]);
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
     expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
@@ -70,11 +90,13 @@ describe('the latest release', () => {
     const lines = entryPoints.flatMap((entry, i) => [
       `import type * as Old${i} from './old/${entry}.js';`,
       `import type * as New${i} from '${join(projectDirectory, 'dist', entry)}.js';`,
-      ...exportsOf(join(old, `dist/${entry}.d.ts`)).map((name) => {
-        const of = (side: string) =>
-          `${/^[a-z]/.test(name) ? 'typeof ' : ''}${side}${i}.${name}${generic.test(name) ? '<string>' : ''}`;
-        return `none<Lost<${of('Old')}, ${of('New')}, '${name}'>>();`;
-      }),
+      ...exportsOf(join(old, `dist/${entry}.d.ts`))
+        .filter((name) => !removedExports.includes(name))
+        .map((name) => {
+          const of = (side: string) =>
+            `${/^[a-z]/.test(name) ? 'typeof ' : ''}${side}${i}.${name}${generic.test(name) ? '<string>' : ''}`;
+          return `none<Exclude<Lost<${of('Old')}, ${of('New')}, '${name}'>, ${removedFields}>>();`;
+        }),
     ]);
     writeFileSync(join(directory, 'compare.ts'), [lostType, ...lines].join('\n'));
     const flags = '--noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --types node'.split(' ');
