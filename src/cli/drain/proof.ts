@@ -3,6 +3,7 @@
 import { isGuarded } from '../../shared/replicated/drains/guard.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { evidenceOf, sendsOwnHeartbeats } from './evidence.ts';
+import { Observers } from './observers.ts';
 import { addressIf, untestableAddressOf } from './ports.ts';
 import { downText, Recovery, stretchKeyOf } from './recovery.ts';
 import type { ReplacementProof, TargetContext } from './target.ts';
@@ -20,6 +21,7 @@ export class Proof {
   readonly #before: Baseline;
   readonly #context: TargetContext;
   readonly #recovery: Recovery;
+  readonly #observers: Observers;
   #hasLooked = false;
   #hasSeenChange = false;
 
@@ -42,6 +44,7 @@ export class Proof {
     this.#before = before;
     this.#context = context;
     this.#recovery = new Recovery(before.record?.lease_id, context.stayUpMs);
+    this.#observers = new Observers(context);
   }
 
   /** What this proof cannot show. */
@@ -72,7 +75,8 @@ export class Proof {
   /** @returns what is still missing, in words that follow the instance's name, or `null` if it is up again */
   async missing(record: InstanceRecord): Promise<string | null> {
     const refusing = await this.missingPort(record);
-    return this.#recovery.observe(record, this.#context.facilities.monotonicMs(), refusing);
+    const sign = await this.#observers.signFor(record);
+    return this.#recovery.observe(record, sign, this.#context.facilities.monotonicMs(), refusing);
   }
 
   /** Notes any sign of a new process. @returns the words for a port that must be open and is not */

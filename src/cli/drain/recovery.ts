@@ -1,14 +1,16 @@
 /**
  * Decides whether an instance is really up after a restart. Its status does not tell: `systemctl restart` returns before
  * anything is known, and the registry shows a crashed instance as `up` until its heartbeats or probes fail. So only what
- * the registry observes after the end of the command counts.
+ * the registry observes after the end of the command counts, and no time in which the instance's observer was silent.
  */
 
 import { needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { whyNotCounted } from '../../shared/replicated/drains/guard.ts';
-import { holdMsOf } from '../../shared/replicated/drains/proof.ts';
+import { holdMsOf, resumedHoldMsOf } from '../../shared/replicated/drains/proof.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkReason } from '../terminal/checks.ts';
+import { ObservedTime } from './observed-time.ts';
+import type { LifeSign } from './observers.ts';
 
 /** The old process may have sent a heartbeat just before it ended, so its lease needs a further one. */
 const heartbeatsOfOldLease = 2;
@@ -35,7 +37,7 @@ export function downText(record: InstanceRecord): string | null {
 /** A time in which an instance was `up` with one lease, and no check changed its status. */
 interface Stretch {
   readonly key: string;
-  readonly sinceMs: number;
+  readonly time: ObservedTime;
   lastHeartbeat: string;
   heartbeats: number;
 }
@@ -62,7 +64,7 @@ export class Recovery {
    * @param refusing the words for the instance's port, if it refuses connections
    * @returns what is still missing, in words that follow the instance's name, or `null` if it is up again
    */
-  observe(record: InstanceRecord, nowMs: number, refusing: string | null = null): string | null {
+  observe(record: InstanceRecord, sign: LifeSign, nowMs: number, refusing: string | null): string | null {
     if (refusing) this.#oldLeaseId = record.lease_id;
     const down = downText(record) ?? refusing;
     if (down !== null) {
@@ -72,13 +74,17 @@ export class Recovery {
     // A registration begins a new stretch, and is no evidence itself: a release that crashes in a loop registers too.
     const key = stretchKeyOf(record);
     if (this.#stretch?.key !== key)
-      this.#stretch = { key, sinceMs: nowMs, lastHeartbeat: record.last_heartbeat, heartbeats: 0 };
+      this.#stretch = { key, time: new ObservedTime(sign, nowMs), lastHeartbeat: record.last_heartbeat, heartbeats: 0 };
     const stretch = this.#stretch;
     if (record.last_heartbeat !== stretch.lastHeartbeat) stretch.heartbeats++;
     stretch.lastHeartbeat = record.last_heartbeat;
 
+    const { time } = stretch;
+    time.note(sign, nowMs);
+    if (time.isSilent) return `cannot prove that it works while ${sign.observer} is silent`;
     const holdMs = Math.max(holdMsOf(record), this.#stayUpMs);
-    if (nowMs - stretch.sinceMs < holdMs) return `must stay up for ${Math.ceil(holdMs / 1_000)} s`;
+    if (time.totalMs < holdMs || time.sinceSilenceMs < resumedHoldMsOf(holdMsOf(record)))
+      return `must stay up for ${Math.ceil(holdMs / 1_000)} s`;
     const needed = record.lease_id === this.#oldLeaseId ? heartbeatsOfOldLease : 1;
     return needsHeartbeats(record) && stretch.heartbeats < needed ? 'has yet to send new heartbeats' : null;
   }

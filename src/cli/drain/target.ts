@@ -1,6 +1,7 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import type { PastChange } from '../../shared/model/history.ts';
+import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import { shortfallOf } from '../../shared/replicated/drains/guard.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { DrainGuard, InstanceRecord } from '../../shared/replicated/records.ts';
@@ -10,7 +11,7 @@ import type { Run } from './run.ts';
 export type DrainClient = Pick<
   ManifestClient,
   'getInstances' | 'list' | 'catalog' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
-> & { readonly calls: Pick<ManifestClient['calls'], 'health'> };
+> & { readonly calls: Pick<ManifestClient['calls'], 'health'> & { readonly sources: Pick<SourceService, 'list'> } };
 
 export interface DrainRequest extends DrainGuard {
   readonly reason?: string | undefined;

@@ -101,16 +101,16 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
 
   it('keeps a container drained until its port is open', async () => {
     const live = async (rounds: number) => {
-      for (let i = 0; i < rounds; i++) for (const id of ['agent', 'b-1']) await registry.heartbeat(id);
+      for (let i = 0; i < rounds; i++) await registry.heartbeat('agent', 'b-1');
     };
     const run = start();
     await pass(5_000);
     register();
     registry.refusingHosts = [host];
-    await live(8);
+    await live(16);
     expect([run.end, run.lines.at(-1)]).toEqual([null, 'waiting: billing/b-1 refuses connections at 10.0.0.1:8080']);
     registry.refusingHosts = [];
-    await live(3);
+    await live(6);
     expect([run.end, run.lines.filter((line) => line.startsWith('warning'))]).toEqual([
       'done',
       [expect.stringContaining('manifest.check.http')],

@@ -4,11 +4,12 @@ import { restart } from '../../../src/cli/drain/restart.ts';
 import type { DrainClient, DrainRequest } from '../../../src/cli/drain/target.ts';
 import { tooFewInstances } from '../../../src/shared/model/drains/refusal.ts';
 import type { HistoryPage, PastChange } from '../../../src/shared/model/history.ts';
-import type { HealthReport, ServiceSummary } from '../../../src/shared/model/service.ts';
+import type { HealthReport, ReadResponse, ServiceSummary } from '../../../src/shared/model/service.ts';
 import { shortfallOf } from '../../../src/shared/replicated/drains/guard.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { nodeNameOf } from '../../../src/shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
+import type { SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
 interface Start {
@@ -40,6 +41,8 @@ export class ScriptedRegistry {
   answeringHosts: readonly string[] = [];
   /** What the catalog says about every service. With an error, only the catalog fails. */
   summary: Partial<ServiceSummary> | RegistryError = {};
+  /** The listed sources. With an error, only their list fails. */
+  sources: () => readonly Partial<SourceRecord>[] | RegistryError = () => [];
   readonly #records = new Map<string, InstanceRecord>();
   readonly #changes: (Pick<PastChange, 'type' | 'at' | 'reason'> & {
     revision?: number;
@@ -113,9 +116,10 @@ export class ScriptedRegistry {
     for (const wake of this.#waiting) wake();
   }
 
-  /** Sends a heartbeat, which no watch reports, and lets ten seconds pass. */
-  async heartbeat(id: string): Promise<void> {
-    this.#records.set(id, { ...this.#records.get(id), last_heartbeat: String(++this.#counter) } as InstanceRecord);
+  /** Sends a heartbeat for each id, which no watch reports, and lets ten seconds pass. */
+  async heartbeat(...ids: readonly string[]): Promise<void> {
+    for (const id of ids)
+      this.#records.set(id, { ...this.#records.get(id), last_heartbeat: String(++this.#counter) } as InstanceRecord);
     await this.time.pass(10_000);
   }
 
@@ -165,7 +169,16 @@ export class ScriptedRegistry {
   }
 
   readonly client: DrainClient = {
-    calls: { health: async () => ({ uptime_seconds: 86_400 }) as HealthReport },
+    calls: {
+      health: async () => ({ uptime_seconds: 86_400 }) as HealthReport,
+      sources: {
+        list: async () => {
+          const value = this.sources();
+          if (value instanceof RegistryError) throw value;
+          return { value } as ReadResponse<readonly SourceRecord[]>;
+        },
+      },
+    },
     catalog: async () => {
       if (this.summary instanceof RegistryError) throw this.summary;
       return [this.summary as ServiceSummary];

@@ -141,6 +141,13 @@ export class AgentMachine {
     this.#running = null;
   }
 
+  /** Stops the agent's process for a time, as SIGSTOP or a stalled disk does. */
+  hang(forMs: number): void {
+    const process = this.#running?.process;
+    process?.pause();
+    this.#world.after(forMs, () => process?.resume());
+  }
+
   /** Kills the agent. Its next start belongs to a new boot of the machine. */
   powerOff(): void {
     this.kill();

@@ -103,6 +103,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
       machine.killAgent();
       later(() => machine.startAgent());
     },
+    'hang-agent': (machine) => machine.hangAgent(forMs),
     move: (machine) => {
       machine.move();
       later(() => {
@@ -126,6 +127,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
   else if (verb === 'roll-out') operators.rollOut(units, release, habits);
   else if (verb === 'provider-fails') fleet.truth.providerOutages.push(period);
   else if (verb === 'kill-members') members.kill(Number(words[0]), forMs);
+  else if (verb === 'hang-sync') fleet.kubernetes.hangSync(forMs);
   else if (verb === 'slow-disk') members.slowOneDisk(forMs);
   else throw new Error(`There is no event "${verb}". test/simulation/fleet/events.ts has all events.`);
 }

@@ -2,6 +2,7 @@ import { SourceHolder } from '../../../src/sync/holder/source-holder.ts';
 import { type ExportedService, exportedInstances } from '../../../src/sync/kubernetes/exported-instances.ts';
 import { labels, type SliceEndpoint } from '../../../src/sync/kubernetes/objects.ts';
 import { service as serviceObject, slice } from '../../sync/kubernetes/objects.ts';
+import type { SimulatedProcess } from '../process.ts';
 import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
 import { probeOnHost } from './probes.ts';
@@ -27,6 +28,7 @@ interface Pod {
 export class Kubernetes {
   readonly #fleet: Fleet;
   readonly #pods: Pod[] = [];
+  #sync: SimulatedProcess | undefined;
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
@@ -36,9 +38,15 @@ export class Kubernetes {
     const services = this.#fleet.day.services.filter(({ health }) => health === 'pods');
     if (services.length === 0) return;
     const { client, process } = this.#fleet.desk.spawn();
+    this.#sync = process;
     const holder = new SourceHolder(client.calls, { name: source, kind: 'kubernetes' });
     const instancesOf = (each: Service) => exportedInstances(source, each.name, [this.#exported(each)]).instances;
     this.#fleet.every(syncEveryMs, () => process.run(() => holder.set(services.flatMap(instancesOf))));
+  }
+
+  hangSync(forMs: number): void {
+    this.#sync?.pause();
+    this.#fleet.world.after(forMs, () => this.#sync?.resume());
   }
 
   /**

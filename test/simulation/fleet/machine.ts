@@ -127,6 +127,14 @@ export class Machine {
     this.tellTruth();
   }
 
+  hangAgent(forMs: number): void {
+    this.agent.hang(forMs);
+    for (const { place } of this.units.filter((unit) => unit.place.service.isHosted)) {
+      const spell = place.begin('agent');
+      this.#fleet.world.after(forMs, () => place.close(spell));
+    }
+  }
+
   /** Gives the host a new address. The processes that register themselves restart, and the agent keeps running. */
   move(): void {
     this.#takeAddress();

@@ -23,3 +23,24 @@ function blindMsOf({ type, interval, timeout, failures_before_critical = 1 }: Pa
 export function holdMsOf({ checks = [], source, ttl }: Observed): number {
   return Math.max(source ? ttl.unhealthy_after * 1_000 : 0, ...checks.map(blindMsOf));
 }
+
+/** An agent that resumes runs its overdue probes at once, so a rare check does not need its whole interval again. */
+const maxResumedHoldMs = 60_000;
+
+/** Returns how much of a time from `holdMsOf` must follow a silence of the instance's observer. */
+export function resumedHoldMsOf(holdMs: number): number {
+  return Math.min(holdMs, maxResumedHoldMs);
+}
+
+/** Two punctual signs of life can seem this much further apart to their receiver. */
+const jitterMs = 1_000;
+
+/** Returns whether an observer that gives a sign of life once in each interval has missed one. */
+export function isSilentFor(gapMs: number, intervalMs: number): boolean {
+  return gapMs > intervalMs + reportingMs;
+}
+
+/** Returns for how much of the time since the previous sign of life a new sign vouches. */
+export function vouchedMsOf(gapMs: number, intervalMs: number): number {
+  return gapMs > intervalMs + jitterMs ? intervalMs : gapMs;
+}
