@@ -45,7 +45,7 @@ import {
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
 import { departureOf } from './drains/departures.ts';
-import { isOfOtherBoot } from './drains/hosted-drains.ts';
+import { checksAfterLateHeartbeat, isOfOtherBoot } from './drains/hosted-drains.ts';
 import { InstanceDrains } from './drains/instance-drains.ts';
 import { nodeOfRemains, remainsOf } from './drains/removed-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
@@ -275,8 +275,14 @@ export class LocalInstances {
     const position = checks ? positionOfTtl(registration) : -1;
     if (position >= 0 && checks?.[position]?.status !== 'passing')
       this.#setResult(renewed(before, renewal), position, heartbeatArrived);
-    if (maintenance?.holders) this.drains.afterHeartbeat(leaseId);
+    if (maintenance?.holders) this.#afterDrainedHeartbeat(before, renewal);
     return revision === this.#host.revision ? before : (this.#catalog.headerOfLease(leaseId) ?? before);
+  }
+
+  #afterDrainedHeartbeat(before: InstanceHeader, renewal: Renewal): void {
+    const checks = checksAfterLateHeartbeat(before, this.#host);
+    if (checks) this.#catalog.replace(before, { ...renewed(before, renewal), checks });
+    this.drains.afterHeartbeat(before.leaseId);
   }
 
   deregister({ name, id, leaseId, reason }: DeregisterCommand): CommandResult {

@@ -1,14 +1,16 @@
 /** What a registration by a host agent does to the drain of its node, and to the results of the checks. */
 
 import { isPartOfNode } from '../../../shared/replicated/consul/compat.ts';
-import { holdMsOf } from '../../../shared/replicated/drains/proof.ts';
+import { holdMsOf, isSilentFor, resumedHoldMsOf, vouchedMsOf } from '../../../shared/replicated/drains/proof.ts';
 import { defaultDueMs } from '../../../shared/replicated/drains/runs.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { holdersOf, storedMaintenance } from '../../../shared/replicated/maintenance.ts';
 import { claimOf } from '../../../shared/replicated/nodes/name-claims.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
@@ -79,6 +81,30 @@ export function afterBoot(stored: Instance['maintenance'], { has, wallMs }: Now)
  */
 export function hasProvedBoot({ registration, maintenance, status, checks = [] }: Instance, { leaseMs }: Now): boolean {
   if (!maintenance?.nodeRun?.hasBooted || status !== 'up') return false;
+  const holdMs = Math.max(maintenance.nodeRun.holdMs, checksHoldMsOf(registration));
+  return checks.every(({ sinceLeaseMs }) => leaseMs - sinceLeaseMs >= holdMs);
+}
+
+/**
+ * Returns the check states with which the proof of a boot omits the time before a late heartbeat of the agent. After a
+ * silence, the checks also get the time to notice a failure again. The result is `undefined` if nothing changes.
+ * @param before the instance before the heartbeat
+ */
+export function checksAfterLateHeartbeat(before: InstanceHeader, { has, leaseMs }: Now): Instance['checks'] {
+  const { maintenance, status, checks = [], leaseRenewedAtMs } = before;
+  if (!has.observedBoots || !maintenance?.nodeRun?.hasBooted || status !== 'up') return undefined;
+  const [gapMs, intervalMs] = [leaseMs - leaseRenewedAtMs, before.registration.ttl.heartbeat_interval * 1_000];
+  const lateMs = gapMs - vouchedMsOf(gapMs, intervalMs);
+  if (lateMs <= 0) return undefined;
+  const checksHoldMs = checksHoldMsOf(instanceOf(before).registration);
+  const resumedSinceMs = leaseMs - Math.max(maintenance.nodeRun.holdMs, checksHoldMs) + resumedHoldMsOf(checksHoldMs);
+  const postponed = (sinceMs: number): number =>
+    isSilentFor(gapMs, intervalMs) ? Math.max(sinceMs + gapMs, resumedSinceMs) : sinceMs + lateMs;
+  // No check of an instance that is up has failed, so only the proof reads these times.
+  return checks.map((state) => ({ ...state, sinceLeaseMs: Math.min(leaseMs, postponed(state.sinceLeaseMs)) }));
+}
+
+function checksHoldMsOf(registration: Registration): number {
   const times = (registration.checks ?? []).map((check, at) => {
     const given = registration.compat?.consul.checks[at];
     if (given?.ofNode) return 0;
@@ -86,8 +112,7 @@ export function hasProvedBoot({ registration, maintenance, status, checks = [] }
     // An agent probes at once after a boot, but only the whole TTL shows whether an initial status was true.
     return given?.kind === 'ttl' && given.status !== 'critical' ? ownMs : Math.min(ownMs, maxHoldMs);
   });
-  const holdMs = Math.max(maintenance.nodeRun.holdMs, ...times);
-  return checks.every(({ sinceLeaseMs }) => leaseMs - sinceLeaseMs >= holdMs);
+  return Math.max(0, ...times);
 }
 
 function listedNode(

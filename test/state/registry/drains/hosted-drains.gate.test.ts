@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { DrainDriver, ofRun } from './drain-driver.ts';
 
 const restart = { draining: true, restart: true };
@@ -50,6 +50,35 @@ test.each([
   const { drainsAfter, report } = rebooted(restart, 11, { kind: 'ttl', status, interval: 3_600, timeout: 3_600 });
   if (status === 'critical') report('passing');
   expect([drainsAfter(299_000), drainsAfter(1_000)]).toEqual([true, drains]);
+});
+
+describe('the proof of a boot whose agent sends heartbeats at these pauses', () => {
+  /** Returns the seconds from the boot to the end of the drain. After the pauses, a heartbeat comes each second. */
+  function measureProof(pausesSeconds: readonly number[], hold: number, featureLevel = 16): number {
+    const { drainsAfter } = rebooted(ofRun('run', { hold }), featureLevel);
+    let seconds = 0;
+    for (let i = 0; seconds < 300; i++) {
+      const pause = pausesSeconds[i] ?? 1;
+      seconds += pause;
+      if (!drainsAfter(pause * 1_000)) break;
+    }
+    return seconds;
+  }
+
+  // The check needs 14 s to notice a failure.
+  test.each([
+    ['is not delayed by punctual ones', [3, 3, 4, 3], 0, 14],
+    ['counts only 3 s for a late one', [3, 5, 3], 0, 16],
+    ['begins again after a silence', [3, 3, 10], 0, 16 + 14],
+    ['omits an early silence from a longer hold', [3, 10], 40, 10 + 40],
+    ['gives the check its time again after a silence at the end of a longer hold', [4, 4, 4, 4, 10], 20, 26 + 14],
+  ])('%s', (_, pausesSeconds, hold, seconds) => {
+    expect(measureProof(pausesSeconds, hold)).toBe(seconds);
+  });
+
+  test('counts a silence at level 15', () => {
+    expect(measureProof([3, 3, 10], 0, 15)).toBe(16);
+  });
 });
 
 test('at level 10, the boot ends the drain', () => {
