@@ -28,8 +28,6 @@ function parseRoute(hash: string): PageRoute {
   const tags = page === 'services' ? parameters.filter(([key]) => key === 'tag') : [];
   if (tags.length > 0) query.tag = tags.map(([, tag]) => tag).join();
   const unused = parameters.filter((each) => !tags.includes(each) && query[each[0]] !== each[1]);
-  // Bookmarks from earlier releases have a node as a parameter of the cluster's page.
-  if (page === 'cluster' && query.node) return parseRoute(linkTo('nodes', query.node));
   const name = subject ? decoded(subject) : null;
   return {
     page,

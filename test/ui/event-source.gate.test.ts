@@ -28,9 +28,9 @@ describeInBrowser('an EventSource', () => {
       await count('early', 'closed').toBeGreaterThan(0);
       const accept = 'text/event-stream';
       const others = [
-        // curl, the Python client, and the CLI of the first release.
+        // curl and the Python client send these headers.
         { accept, 'last-event-id': '1' },
-        // The TypeScript client of earlier releases, and today's in a browser.
+        // The TypeScript client in a browser sends these headers.
         { accept, 'cache-control': 'no-cache' },
         { accept: `${accept}, application/json`, 'cache-control': 'no-cache', 'user-agent': 'Mozilla/5.0' },
       ].map(async (headers) => (await fetch(`${cluster.url(0)}/v1/watch`, { headers })).status);

@@ -19,7 +19,7 @@ it('refers to the other rows of the overview instead of repeating them', () => {
   expect([own, elsewhere]).toEqual([facts.slice(2), facts.slice(0, 2)]);
 });
 
-it('keeps the cause if a member of an earlier release sends no facts', () => {
+it('keeps the cause of a problem that has no facts', () => {
   const failure = { kind: 'crash', instance: 'web-2', reason: 'exit code 7' } as const;
   const { own } = rowFactsOf({ service: 'web', verdict: { ...verdict, failure } } as Problem, rows);
   expect(own.map(({ text }) => text)).toEqual(['web-2 crashed (exit code 7).']);

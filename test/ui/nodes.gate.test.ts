@@ -79,10 +79,10 @@ describeInBrowser('the pages on nodes', () => {
     expect(page.errors).toEqual([expect.stringContaining('409')]);
   });
 
-  it('open from an earlier link, and name the rights that a drain lacks', async () => {
+  it('open from a link in other case, and name the rights that a drain lacks', async () => {
     await using member = await startMemberWith([], { anonymous: 'read', 'auth-token': 'a-shared-token-for-tests' });
     await report(member.url, 'H1', 'passing', { authorization: `Bearer ${adminToken}` });
-    await using page = await openUi(member.url, { path: '/cluster?node=h1' });
+    await using page = await openUi(member.url, { path: '/nodes/h1' });
     await page.getByRole('link', { name: 'the node H1' }).click();
     await page.getByText('sign in with a token that may change shop, web, manifest-agent.').waitFor();
     await page.getByRole('button', { name: 'Sign in' }).click();

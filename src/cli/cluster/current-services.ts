@@ -9,7 +9,7 @@ import { isFromMemberFarBehind, type StatusView } from './member-views.ts';
 
 /** What `status` shows besides the members. */
 export interface ServicesStatus {
-  /** It is `null` if the member does not respond or its release has no overview. Its counts omit the members. */
+  /** It is `null` if the member does not respond. Its counts omit the members. */
   readonly overview: Overview | null;
   readonly sources: readonly SourceRecord[];
   /** How old the data can be; 0 if the member is up to date, and infinite if it is too far behind to respond. */

@@ -6,7 +6,6 @@ import type { Member } from '../../member/member.ts';
 import { memberRoleOf } from '../../member/membership/membership-keeper.ts';
 import { standardLog } from '../../server/config/logger.ts';
 import type { MemberOptions } from '../../server/config/options.ts';
-import { removeCommand } from '../../shared/model/advice/advice-text.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { printable } from '../terminal/output.ts';
 import { renderRemoval } from './member-views.ts';
@@ -94,8 +93,6 @@ export function summaryOf(voters: number): string {
 }
 
 async function endReplacement(member: Member, old: string, wasRunning: boolean): Promise<string> {
-  // A leader that runs an earlier release adds the new member, but does not remove the old member.
-  if (isMember(member.status().membership, old)) return `${old} is still a member. Run ${removeCommand(old)}.`;
   // Each member is registered as a service instance. The old member's instance is removed here, because its expiry
   // would look like a failure. Errors are ignored, because it may have expired already.
   await member.registry.deregister(memberInstance(old), { isMember: true }).catch(() => {});

@@ -71,8 +71,7 @@ async function collect(flags: OperatorFlags): Promise<Collected> {
     } catch (error) {
       const { exitCode, code, message } = error as { exitCode?: number; code?: string; message: string };
       if (exitCode === exitCodes.unauthorized || code === 'forbidden') throw error;
-      // An earlier release has this path only for POST.
-      gaps.push(`${member}: ${code === 'method_not_allowed' ? 'its release cannot list invitations' : message}`);
+      gaps.push(`${member}: ${message}`);
       return [];
     }
   });

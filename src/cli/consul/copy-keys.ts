@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { type KeyRights, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import { maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
 import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
 import { OriginError } from '../../sync/origin-error.ts';
@@ -88,11 +87,6 @@ async function namesIn(consul: ConsulApi, report: KeysReport): Promise<string[]>
 
 /** Returns the keys that Manifest will accept from this token, so that no other value is read from Consul. */
 async function writableOf(names: string[], manifest: ConsulApi, report: KeysReport): Promise<string[]> {
-  const cluster = await manifest.read('/v1/cluster', z.object({ feature_level: z.int() }));
-  if (!capabilitiesAt(cluster?.feature_level ?? 0).keys) {
-    leaveOut(report, names, `This cluster cannot store keys. Upgrade all members: see docs/upgrade.md. ${effect}`);
-    return [];
-  }
   const rights: KeyRights & { kind?: string } = (await manifest.read('/v1/whoami', identity)) ?? { admin: false };
   const forbidden = names.filter((name) => !mayWriteKey(rights, name));
   const fix = "Use a token from \"chora-manifest token create NAME --write '*' --write-keys ''\".";

@@ -7,7 +7,7 @@ import { syncedId } from '../../sync/consul/synced-instance.ts';
 const sourceList = z.object({ sources: z.array(z.object({ name: z.string(), kind: z.string() })) });
 const instanceList = z.array(z.object({ id: z.string() }));
 
-/** Finds the entries that a sync already keeps in the registry, and returns the source of each. An older registry has none. */
+/** Finds the entries that a sync already keeps in the registry, and returns the source of each. */
 export async function followedAmong(
   entries: readonly HealthEntry[],
   manifest: ConsulApi,

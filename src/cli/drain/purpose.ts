@@ -134,7 +134,7 @@ export class Purpose {
       );
   }
 
-  /** A run can wait for heartbeats, so it also doubts the instances that the registry takes for peers, as do older registries. */
+  /** A run can wait for heartbeats, so it also doubts the instances that the registry takes for peers. */
   #guardSuperseded(seen: TargetReading, report: ServiceReport): void {
     const { instances } = seen;
     const nowMs = this.#context.facilities.monotonicMs();

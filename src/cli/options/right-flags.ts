@@ -66,7 +66,7 @@ export function itemsIn(lists: readonly string[]): string[] {
   return lists.flatMap((each) => each.split(','));
 }
 
-/** A right without a flag is `undefined`, because a member of an earlier release refuses fields that it does not know. */
+/** A right without a flag is `undefined`, so that an update leaves it as it is. */
 export function rightsIn(flags: RightFlags): { readonly [Name in keyof Rights]: Rights[Name] | undefined } {
   const { write, admin, environment, readServices, backup, readKeys, writeKeys, source, node } = flags;
   return {

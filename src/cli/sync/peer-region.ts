@@ -5,7 +5,7 @@ import { readCertificates } from '../../client/environment-settings.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { sourceName } from '../../shared/model/validation/source-requests.ts';
 import { datacenterKeywords } from '../../shared/replicated/datacenters.ts';
-import { regionText } from '../../sync/regions/region-errors.ts';
+import { nameOfRegion, regionText } from '../../sync/regions/region-errors.ts';
 import { regionTransport } from '../../sync/regions/region-transport.ts';
 import { loadToken } from '../options/connection-options.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
@@ -36,11 +36,8 @@ export async function connectToRegion(urls: string, flags: PeerRegionFlags, time
 }
 
 /** @throws CommandError if the name of the peer region cannot be the name of its source */
-export function deriveSourceName({ datacenter }: ClusterStatus): string {
-  if (datacenter === undefined) {
-    const message = 'the peer region runs an older release, which does not report its name';
-    throw usageError(message, 'name the region with --source, such as --source us');
-  }
+export function deriveSourceName(region: ClusterStatus): string {
+  const datacenter = nameOfRegion(region);
   if (sourceName.safeParse(datacenter).success && !datacenterKeywords.includes(datacenter)) return datacenter;
   const message = `the name of the peer region, "${regionText(datacenter, 64)}", cannot be the name of a source`;
   throw usageError(message, 'choose another name with --source, such as --source us');

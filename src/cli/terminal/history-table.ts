@@ -122,7 +122,7 @@ function checkIn(text: string): string | undefined {
   return reason && 'check' in reason ? reason.check : undefined;
 }
 
-/** Members of earlier releases send no reason, so the failing check is also taken from the record. */
+/** A stored change can lack a reason, so the failing check is also taken from the record. */
 function reasonOf({ reason, type, count, record }: PastChange): string {
   const isGroup = count > 1;
   // The instances of a group can have different outputs of the same check.

@@ -11,7 +11,6 @@ import {
   servingOf,
   usualOf,
 } from '../../shared/model/verdict.ts';
-import { writeWithLocalTimes } from './local-times.ts';
 import { type Column, paint, printable, renderTable } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
@@ -37,9 +36,7 @@ export function renderOverview(
   hasPreviewNotes = false,
 ): string {
   const overview = problemsIn(whole, environment);
-  // A member or a gateway of 0.2.0 sends no verdicts, so its problems are those of all environments.
-  const isNarrowed = environment !== undefined && whole.problems.every(({ verdict }) => verdict);
-  const where = isNarrowed ? ` in ${environment}` : '';
+  const where = environment === undefined ? '' : ` in ${environment}`;
   const {
     instances,
     instances_up,
@@ -64,7 +61,7 @@ export function renderOverview(
   });
   const counts = shown
     .flatMap((problem) => factLine(problem, shown) ?? [])
-    .map((line) => `${printable(writeWithLocalTimes(line, Date.parse(whole.at)))}\n`)
+    .map((line) => `${printable(writeLocally(line, Date.parse(whole.at)))}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
 }
@@ -104,7 +101,7 @@ function renderDrainedNodes(
 
 function renderNotes(overview: Overview, environment: string | undefined): string {
   const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0, command = 'services'): string[] => [
-    ...notesIn(notes, environment).map((note) => `${printable(writeWithLocalTimes(note, Date.parse(overview.at)))}\n`),
+    ...notesIn(notes, environment).map((note) => `${printable(writeLocally(note, Date.parse(overview.at)))}\n`),
     ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest ${command}"\n`] : []),
   ];
   const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));

@@ -7,20 +7,18 @@ import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../shared/model/nodes/failed-nodes.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import {
-  countText,
   failureText,
   serves,
   servingText,
   startingText,
   type Verdict,
   verdictIn,
-  verdictsOf,
   verdictText,
 } from '../../shared/model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
-/** A service as a response describes it. The copy of another region, and a member of an earlier release, give no verdict. */
+/** A service as a response describes it. The copies of another region have no verdict. */
 export interface Judged extends CountedService {
   readonly status: string;
   readonly verdict?: Verdict | undefined;
@@ -56,22 +54,14 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
  * loss, and the failing calls to another service that has its own line.
  * @param shown all problems that get a line
  */
-export function factLine({ service, verdict, facts }: Problem, shown: readonly Problem[] = []): Phrase | null {
+export function factLine({ service, verdict, facts = [] }: Problem, shown: readonly Problem[] = []): Phrase | null {
   if (!verdict) return null;
-  const whereOf = ({ environment }: Verdict): string => (verdict.others && environment ? ` in ${environment}` : '');
-  if (facts) {
-    const isRepeated = ({ kind, callers, service: called }: ServiceFact) =>
-      kind === 'silence' || (callers && called !== service && shown.some((each) => each.service === called));
-    const own = distinctFacts(facts).filter((fact) => !isRepeated(fact));
-    const count = verdict.served_before && `${servingText(verdict)}.`;
-    return own.length > 0 || count ? joinPhrases([`${service}${whereOf(verdict)}:`, count, ...own]) : null;
-  }
-  // A member of an earlier release sends no facts.
-  const texts = verdictsOf(verdict).flatMap((each) => {
-    const text = [countText(each)?.concat('.'), each.failing_calls?.text].filter(Boolean).join(' ');
-    return text && each.needs_attention ? `${service}${whereOf(each)}: ${text}` : [];
-  });
-  return texts.length > 0 ? joinPhrases(texts) : null;
+  const where = verdict.others && verdict.environment ? ` in ${verdict.environment}` : '';
+  const isRepeated = ({ kind, callers, service: called }: ServiceFact) =>
+    kind === 'silence' || (callers && called !== service && shown.some((each) => each.service === called));
+  const own = distinctFacts(facts).filter((fact) => !isRepeated(fact));
+  const count = verdict.served_before && `${servingText(verdict)}.`;
+  return own.length > 0 || count ? joinPhrases([`${service}${where}:`, count, ...own]) : null;
 }
 
 /** A note without an environment holds in every environment. */

@@ -51,9 +51,6 @@ import { PostponedHeartbeats } from './postponed-heartbeats.ts';
 /** How often the gateway notes that it runs. */
 const tickMs = 100;
 
-/** After a member of an earlier release has rejected a batch, lookups are sent one by one for this long. */
-const withoutBatchesMs = 10_000;
-
 /**
  * The registry as a gateway offers it. Like a member, the gateway validates writes, rejects those that may have waited while its
  * process was paused, and keeps its own delays from ending leases.
@@ -75,7 +72,6 @@ export class GatewayCalls extends RegistryCalls {
     readonly InstanceRecord[] | Promise<readonly InstanceRecord[]>
   >();
   readonly #ticks = setInterval(() => this.#tick(), tickMs);
-  #batchesFromMs = 0;
 
   /** @param endpoints gRPC addresses of the members */
   constructor(endpoints: readonly string[], settings: CallSettings) {
@@ -173,17 +169,13 @@ export class GatewayCalls extends RegistryCalls {
     filter: InstanceFilter = {},
     options: ServedOptions = {},
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
-    if (options.longPoll || systemClock.monotonicMs() < this.#batchesFromMs)
-      return super.getInstances(name, filter, options);
+    if (options.longPoll) return super.getInstances(name, filter, options);
     const key = `${name} ${JSON.stringify(filter)}`;
     let result: ServiceLookupResult;
     try {
       result = await this.#lookups.find(key, { name, filter }, options);
     } catch (error) {
       if (!(error instanceof RegistryError) || !(error.code === 'not_found' || isWrongQuery(error))) throw error;
-      // An unknown region is `not_found` too, but does not mean that the member lacks batches.
-      if (error.code === 'not_found' && error.field !== 'datacenter')
-        this.#batchesFromMs = systemClock.monotonicMs() + withoutBatchesMs;
       // Another lookup of the batch may be the cause. Alone, this lookup gets its own result or error.
       return super.getInstances(name, filter, options);
     }

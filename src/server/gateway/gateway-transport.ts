@@ -4,7 +4,6 @@ import { Channel } from '../../client/grpc/channel.ts';
 import { grpcMember, grpcTransport } from '../../client/grpc/grpc-member.ts';
 import { processScheduler } from '../../shared/base/runtime/scheduler.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
-import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** A shorter response takes less than a millisecond to decode. */
 const longResponseBytes = 16 * 1024;
@@ -47,15 +46,8 @@ export const gatewayTransport: ClientTransport = {
 
 /** @param attempts that use `gatewayTransport` */
 export function callingMembers(attempts: Attempts): CallMembers {
-  return async <Response>(method: string, request: object, options: CallOptions): Promise<Response> => {
-    const response = await attempts.call(options, { isWrite: false, isUnlimited: true }, (member, attempt) =>
-      (member as GatewayMember).channel.call<Response>(method, request, attempt).catch((error: unknown) => {
-        // A member of an earlier release lacks the method. It must not count as failed, because it serves all other calls.
-        if (error instanceof RegistryError && error.code === 'not_found') return error;
-        throw error;
-      }),
+  return <Response>(method: string, request: object, options: CallOptions): Promise<Response> =>
+    attempts.call(options, { isWrite: false, isUnlimited: true }, (member, attempt) =>
+      (member as GatewayMember).channel.call<Response>(method, request, attempt),
     );
-    if (response instanceof RegistryError) throw response;
-    return response;
-  };
 }

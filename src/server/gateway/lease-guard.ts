@@ -261,7 +261,7 @@ export class LeaseGuard {
         .ask_again_ms;
     } catch (error) {
       if (error instanceof RegistryError && isWorthAnother(error)) return;
-      // The token is no longer valid, or the member has an earlier release. The next heartbeat adds its lease again.
+      // The token is no longer valid. The next heartbeat adds its lease again.
     }
     for (const [position, lease] of due.entries()) {
       const waitMs = waitsMs[position] ?? 0;

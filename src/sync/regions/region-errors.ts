@@ -3,7 +3,8 @@
 import { isUntrusted, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { caAdvice } from '../../client/rest/requests.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import type { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 
 /** Returns a text of the peer region as one short line without control characters. */
@@ -36,4 +37,11 @@ function failureOf(error: RegistryError): OriginFailure {
   if (error.code === 'unauthorized' || error.code === 'forbidden') return 'unauthorized';
   if (isWrongQuery(error)) return 'misconfigured';
   return error.retryable || isUntrusted(error) ? 'unavailable' : 'unexpected';
+}
+
+/** @throws RegistryError if the status has no name, because the sync could then not tell one region from another */
+export function nameOfRegion({ datacenter }: ClusterStatus): string {
+  if (typeof datacenter === 'string') return datacenter;
+  const message = 'The peer region does not report its name. Upgrade its members and gateways: see docs/upgrade.md.';
+  throw new RegistryError('validation_error', message);
 }

@@ -21,7 +21,7 @@ import type { SyncLog, SyncProblem } from '../problems.ts';
 import type { Reading } from '../readings.ts';
 import type { RegionRecord } from './copies.ts';
 import { CopyBudget, type CopyLimits } from './copy-budget.ts';
-import { explanationOf, regionErrorOf, regionText } from './region-errors.ts';
+import { explanationOf, nameOfRegion, regionErrorOf, regionText } from './region-errors.ts';
 import { progressSeconds, RegionProbe } from './region-probe.ts';
 
 /** The part of the `calls` of a client of the peer region that a sync uses. */
@@ -87,7 +87,6 @@ export class RegionFollower implements Origin {
   #wasAccepted = false;
   #wasConfirmed = false;
   #isIdentified = false;
-  #knowsRegions = true;
   #refillAtMs = 0;
   /** How often the stream has broken since its last event. */
   #breaks = 0;
@@ -146,10 +145,6 @@ export class RegionFollower implements Origin {
       if (!this.#context.signal.aborted) await this.#watch();
     } catch (thrown) {
       const error = asRegistryError(thrown);
-      if (this.#knowsRegions && isWrongQuery(error) && ['consul', 'progress'].includes(error.field ?? '')) {
-        this.#knowsRegions = false;
-        return;
-      }
       if (error.code === 'client_closed' || (!this.#wasAccepted && !(thrown instanceof RegistryError))) throw thrown;
       this.#isIdentified = false;
       this.#breaks++;
@@ -161,14 +156,13 @@ export class RegionFollower implements Origin {
   /** An address can lead to another cluster after a failure, so the sync asks again which region it has reached. */
   async #identify(): Promise<void> {
     const status = await this.#region.status({ signal: this.#context.signal });
-    const datacenter = typeof status.datacenter === 'string' ? status.datacenter : undefined;
-    if (datacenter !== undefined && this.#datacenter !== undefined && datacenter !== this.#datacenter) {
+    const datacenter = nameOfRegion(status);
+    if (this.#datacenter !== undefined && datacenter !== this.#datacenter) {
       const message = `The addresses now lead to the region "${datacenter}" instead of "${this.#datacenter}". Give the sync only addresses of one region. If the region was renamed, stop its syncs, delete its source, and follow it under its new name.`;
       throw new RegistryError('validation_error', message);
     }
     await this.#options.accept?.(status);
     this.#datacenter ??= datacenter;
-    this.#knowsRegions = datacenter !== undefined;
     this.#isIdentified = true;
     if (!this.#wasAccepted) logFollowing(this.#context.log, this.#datacenter);
     this.#wasAccepted = true;
@@ -205,7 +199,8 @@ export class RegionFollower implements Origin {
       services,
       ...(environment === undefined ? { include_environment: allEnvironments } : { environment }),
       ...(from === null ? { initial: true } : { from }),
-      ...(this.#knowsRegions && { consul: true, progress: progressSeconds }),
+      consul: true,
+      progress: progressSeconds,
     };
   }
 
@@ -307,15 +302,8 @@ function omissionsOf({ omissions: skipped }: CopyBudget): Report {
   return { instances: [], skipped, problems: [problem] };
 }
 
-/** An older release reports no `datacenter`. */
-function logFollowing(log: SyncLog, datacenter: string | undefined): void {
-  if (datacenter !== undefined) log.info({ datacenter: regionText(datacenter, 64) }, 'following the peer region');
-  else {
-    log.warn(
-      'following the peer region, which runs an older release: its name cannot be checked, and its copies lack ' +
-        "the names, tags and meta of Consul's API. Restart this sync after you have upgraded that region",
-    );
-  }
+function logFollowing(log: SyncLog, datacenter = ''): void {
+  log.info({ datacenter: regionText(datacenter, 64) }, 'following the peer region');
 }
 
 /** Each region lists its own members and nodes. A watch delivers no copies, but copying one from a broken region could start a loop. */

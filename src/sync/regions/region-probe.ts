@@ -27,7 +27,7 @@ const trustedIntervals = 3;
  * its member may have lost the leader. So the probe reads the current revision, and waits until the watch has it.
  *
  * The revision also rises with changes that the watch does not deliver, such as those of the peer region's own copies.
- * The next `progress` event then reports it. If that event does not come in time, as with an older release, the watch
+ * The next `progress` event then reports it. If that event does not come in time, the watch
  * is opened again, which brings a `progress` event at once.
  */
 export class RegionProbe {

@@ -5,7 +5,6 @@
  */
 
 import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
-import { withoutAllEnvironments } from '../../client/rest/optional-fields.ts';
 import { failureOf, partsOf, read, readText, send } from '../../client/rest/requests.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
@@ -48,8 +47,6 @@ async function* watch(
     yield* eventsIn(partsOf(response.body, signal));
   } catch (error) {
     if (signal.aborted) return;
-    const older = withoutAllEnvironments(watched, error);
-    if (older) return yield* watch(url, ca, older, options);
     throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
   }
 }

@@ -20,9 +20,7 @@ export function AccountMenu() {
   const { identity } = session.value;
   return (
     <p class="account">
-      <span title={identity ? `${identity.name}: ${rightsText(identity)}` : undefined}>
-        {identity?.name ?? 'Signed in'}
-      </span>
+      <span title={`${identity.name}: ${rightsText(identity)}`}>{identity.name}</span>
       <button type="button" class="action" onClick={signOut}>
         Sign out
       </button>

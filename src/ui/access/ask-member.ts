@@ -42,15 +42,13 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
           `The token has ${Math.round(authToken.length / 1_024)} KB, which is too long for a request. It probably lists too many groups. An admin must let the provider send only the groups that Manifest needs, or use roles.`,
         );
       }
-      // A gateway of an earlier release has no `/v1/whoami`. There, the first read shows whether the token is valid.
-      if (error instanceof RegistryError && error.code === 'not_found') return null;
       throw error;
     },
   );
   // A registry that allows anonymous callers ignores a text that does not look like one of its tokens.
-  if (identity?.kind === 'anonymous') throw new Error('The token is wrong.');
+  if (identity.kind === 'anonymous') throw new Error('The token is wrong.');
   // Every page needs reports, so one sentence replaces an error in each of its parts.
-  if (identity?.read_services)
+  if (identity.read_services)
     throw new Error('This token may not read reports, so sign in with a token that may read all services.');
   changeSession({ token: authToken, identity, isFromProvider });
 }

@@ -6,10 +6,8 @@ import { recall, remember } from '../storage.ts';
 
 interface Session {
   readonly token: string;
-  /**
-   * The name and rights of the token, which never change. It is `null` behind a gateway of an earlier release.
-   */
-  readonly identity: IdentityRecord | null;
+  /** The name and the rights of the token at the sign-in. */
+  readonly identity: IdentityRecord;
   /** Whether the person signed in at an OpenID provider, and did not paste the token. */
   readonly isFromProvider?: boolean;
 }

@@ -1,5 +1,4 @@
 import { isForeign } from '../../client/calls/call-errors.ts';
-import { isExpiredToken } from '../../client/older-errors.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** Describes why a member refuses all reads of this page: it requires a token, or TLS. */
@@ -22,6 +21,6 @@ export function refusalIn(error: unknown, hasToken: boolean): AccessRefusal | nu
   return {
     needs: 'token',
     reason: hasToken ? error.message : null,
-    ...(isExpiredToken(error) && { hasExpired: true }),
+    ...(error.problem === 'token_expired' && { hasExpired: true }),
   };
 }

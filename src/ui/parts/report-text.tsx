@@ -20,7 +20,7 @@ function showPart({ kind, text }: TextPart, href?: string | false, previous?: Te
   return kind === 'time' ? clockTime(text) : text;
 }
 
-/** Shows a note with a link to its service. The note of an earlier release has no parts, so the link follows it. */
+/** Shows a note with a link to its service. If no part of the note is that service, the link follows the note. */
 export function NoteText({ note }: { readonly note: ServiceNote }) {
   const href = linkTo('services', note.service);
   const hasName = note.parts?.some(({ kind }) => kind === 'service');

@@ -11,7 +11,7 @@ export function sourceNow(source: SourceRecord): ShownSource {
   return shownSource(source, hasLeader.value ? null : nowMs.value - knownAtMs.value);
 }
 
-/** Returns the sources, including the peer regions. The list is empty if the member's release does not know sources. */
+/** Returns the sources, including the peer regions. */
 export function useSources(): readonly SourceRecord[] {
   return useView('sources', [], sourcesEveryMs).value ?? [];
 }

@@ -1,7 +1,6 @@
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { gatewayMethods } from '../../../src/server/api/grpc/gateway-service.ts';
 import { DecodedServices } from '../../../src/server/gateway/decoded-services.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
@@ -113,15 +112,4 @@ describe('lookups', () => {
       expect(inOneGo(decoded.decoding('web', page.serialize({ instances })))).toEqual(instances);
     }
   });
-});
-
-test('a member of an earlier release gets single lookups', async () => {
-  const methods = { ...gatewayMethods };
-  onTestFinished(() => void Object.assign(gatewayMethods, methods));
-  for (const name of Object.keys(methods)) Reflect.deleteProperty(gatewayMethods, name);
-  const called = spyOnCalls();
-  await start();
-  await register('web', 'a');
-  for (const _ of [1, 2]) expect((await gateway.getInstances('web')).value).toHaveLength(1);
-  expect(called()).toEqual(['GetServices', 'GetService', 'GetService']);
 });

@@ -194,13 +194,6 @@ test('retries many refused puts in small parts, and sends them all once there is
   expect(copies.size).toBe(700);
 });
 
-test('follows an older release, which has neither a name nor the parameter consul', async () => {
-  const { region, follow, statuses } = world('a');
-  region.datacenter = undefined;
-  await follow();
-  expect(statuses()).toEqual({ 'us-a': 'up' });
-});
-
 test('copies nothing from another region behind the same addresses', async () => {
   const { region, follow, statuses } = world('a');
   await follow();

@@ -9,7 +9,7 @@ import { facilities, read } from '../local-registry.ts';
 /** A peer region whose state is a map. */
 export class Region implements RegionCalls {
   readonly records = new Map<string, InstanceRecord>();
-  datacenter: string | undefined = 'us';
+  datacenter = 'us';
   isDown = false;
   refusesToken = false;
   /** The watches up to this number deliver nothing, like connections that are dead. */
@@ -62,11 +62,10 @@ export class Region implements RegionCalls {
   }
 
   async *watch(
-    ...[{ from, consul, progress = 15 }, { signal }]: Parameters<RegionCalls['watch']>
+    ...[{ from, progress = 15 }, { signal }]: Parameters<RegionCalls['watch']>
   ): ReturnType<RegionCalls['watch']> {
     const number = ++this.watches;
     this.#check();
-    if (consul && !this.datacenter) throw new RegistryError('invalid_parameter', 'unknown', { field: 'consul' });
     let position = from ?? 0;
     if (position < this.#founding) {
       position = this.revision;

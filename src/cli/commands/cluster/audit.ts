@@ -73,9 +73,5 @@ async function latestEntries(flags: AuditFlags): Promise<AuditPage> {
 
 function explainNotFound(error: unknown): never {
   if (!(error instanceof CommandError) || error.exitCode !== exitCodes.notFound) throw error;
-  throw new CommandError(
-    'this address has no audit: it is a gateway, or a member of an earlier release',
-    exitCodes.failure,
-    'set --url to a member of this release',
-  );
+  throw new CommandError('this address has no audit: it is a gateway', exitCodes.failure, 'set --url to a member');
 }

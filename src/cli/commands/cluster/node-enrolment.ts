@@ -122,12 +122,7 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
   const created = await askAsOperator<CreatedNodeInvitation>(flags, { method: 'POST', path, body }).catch(
     (error: unknown) => {
       if (!(error instanceof CommandError) || error.exitCode !== exitCodes.notFound) throw error;
-      const hint = 'give --url the address of a member, and upgrade all members first: see docs/upgrade.md';
-      throw new CommandError(
-        'a gateway or a member of an earlier release cannot invite hosts',
-        exitCodes.failure,
-        hint,
-      );
+      throw new CommandError('a gateway cannot invite hosts', exitCodes.failure, 'give --url the address of a member');
     },
   );
   warnOfWriteToAll(created, io);

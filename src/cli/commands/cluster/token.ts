@@ -1,4 +1,3 @@
-import { isUnknownRight } from '../../../client/older-errors.ts';
 import {
   type CreatedToken,
   rightsText,
@@ -7,8 +6,7 @@ import {
 } from '../../../shared/model/access/token-service.ts';
 import { undoneLimitCodes } from '../../../shared/model/advice/findings.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
-import type { Rights, TokenRequest } from '../../../shared/replicated/access/tokens.ts';
-import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Rights } from '../../../shared/replicated/access/tokens.ts';
 import {
   parseRequest,
   parseTokenRequest,
@@ -19,7 +17,7 @@ import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags }
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import {
   type Column,
@@ -55,8 +53,6 @@ const fieldsOfFlags = new Map<string, keyof Rights>([
 ]);
 
 const clearable = [...fieldsOfFlags.keys()].join(', ');
-
-const upgradeHint = 'upgrade all members first: see docs/upgrade.md';
 
 const tenYearsMs = 3_660 * 86_400_000;
 
@@ -213,12 +209,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
     expires === undefined ? undefined : Math.ceil(parseDurationMs(expires, '--expires', tenYearsMs) / 1_000);
   const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
   parseTokenRequest(body);
-  const created = await askAsOperator<CreatedToken>(flags, { method: 'POST', path: '/v1/tokens', body }).catch(
-    (error: unknown) => {
-      throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
-    },
-  );
-  if (!hasLimitsOf(body, created)) throw await withdraw(body, flags);
+  const created = await askAsOperator<CreatedToken>(flags, { method: 'POST', path: '/v1/tokens', body });
   io.protectOutput?.();
   io.write((await renderData(created, flags.output)) ?? `${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
@@ -248,48 +239,10 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   }
   parseRequest(tokenUpdate, body);
   const path = `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}`;
-  const updated = await askAsOperator<TokenRecord>(flags, { method: 'PATCH', path, body }).catch((error: unknown) => {
-    if (body.read_services !== undefined && isUnknownRight(error))
-      throw tooOld({ read_services: [] }, 'The token is unchanged.');
-    if (!(error instanceof RegistryError) || error.code !== 'method_not_allowed') throw error;
-    throw new CommandError('The member cannot update tokens.', exitCodes.failure, upgradeHint);
-  });
+  const updated = await askAsOperator<TokenRecord>(flags, { method: 'PATCH', path, body });
   io.write(
     (await renderData(updated, flags.output)) ?? `The token ${name} now has these rights: ${rightsText(updated)}.\n`,
   );
   warnOfWriteToAll(updated, io);
   if (flags.readServices) await warnOfUndoneLimit(flags, io);
-}
-
-function hasLimitsOf(asked: Rights, created: Rights): boolean {
-  const text = (list?: readonly string[]) => JSON.stringify([...new Set(list)].sort());
-  const has = (right: 'environments' | 'read_services' | 'read_keys' | 'write_keys' | 'sources') =>
-    text(created[right]) === text(asked[right]);
-  const hasBackup = !asked.backup || created.backup === true;
-  return (
-    created.node === asked.node &&
-    has('environments') &&
-    has('read_services') &&
-    (created.admin || (hasBackup && has('read_keys') && has('write_keys') && has('sources')))
-  );
-}
-
-/** Deletes a token that has other rights than were asked for. Its secret is never printed, so nobody can use it. */
-async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<CommandError> {
-  const { name } = asked;
-  const outcome = await callAsOperator(flags, { method: 'DELETE', path: `/v1/tokens/${name}` }).then(
-    () => 'The token that it created is deleted.',
-    () => `Its token is not shown. Run "chora-manifest token delete ${name}".`,
-  );
-  return tooOld(asked, outcome);
-}
-
-function tooOld(
-  { read_services, read_keys, write_keys, sources, node }: Partial<Rights>,
-  outcome: string,
-): CommandError {
-  const earlierOptions = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
-  const laterOption = (read_services && '--read-services') ?? (node && '--node') ?? (sources && '--source');
-  const options = laterOption || earlierOptions;
-  return new CommandError(`The member does not support ${options}. ${outcome}`, exitCodes.failure, upgradeHint);
 }

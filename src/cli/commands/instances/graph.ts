@@ -43,12 +43,6 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
     flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
   const client = await clientFor(flags);
   const received = await client.dependencies();
-  // A member or a gateway of 0.2.0 sends no verdicts, and nothing else in its graph names an environment.
-  const isNarrowed = environment !== undefined && received.services.every(({ verdict }) => verdict);
-  if (environment !== undefined && !isNarrowed)
-    io.writeError(
-      'warning: the graph shows all environments, because the member or gateway runs an earlier release. Upgrade it to use --environment.\n',
-    );
   // Scripts get all environments, as from the API, while a picture omits the previews.
   const isWhole = environment === undefined && (flags.output === 'json' || flags.output === 'yaml');
   const preview = isWhole || environment || name === null ? undefined : findOnlyPreview(received, name)?.environment;
@@ -59,7 +53,7 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {
     const question = nameQuestion(name);
-    const where = isNarrowed ? ` in ${environment}` : '';
+    const where = environment === undefined ? '' : ` in ${environment}`;
     throw new CommandError(
       `service "${name}" is not registered${where}, and no service depends on it${question && `.${question}`}`,
       exitCodes.notFound,

@@ -1,10 +1,8 @@
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { Preview } from '../../../shared/model/dependencies.ts';
-import { verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { verdictText } from '../../../shared/model/verdict.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
-import { CommandError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
@@ -36,9 +34,6 @@ export function addPreviewsCommand(program: CommandWithHelp, io: CommandIo): voi
 
 async function showPreviews(flags: ConnectionFlags, io: CommandIo): Promise<void> {
   const graph = await (await clientFor(flags)).dependencies();
-  const verdicts = graph.services.flatMap(({ verdict }) => (verdict ? verdictsOf(verdict) : []));
-  if (!graph.previews && verdicts.some(({ environment }) => isPreview(environment)))
-    throw new CommandError('the member or gateway runs an earlier release, which cannot list previews. Upgrade it.');
   const previews = (graph.previews ?? []).toSorted((one, other) => Date.parse(one.since) - Date.parse(other.since));
   const data = await renderData(previews, flags.output);
   if (data !== null) io.write(data);

@@ -266,10 +266,8 @@ async function runRegistered(
     const stopping = new AbortController();
     const conditions = readyAt ? [whenReady(readyAt, stopping.signal, report)] : [];
     const holder = await findHolder(flags, registration);
-    if (holder && displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
-      // The service starts before its registration, because members of an earlier release can refuse it the preview's id.
-      conditions.push(Promise.resolve());
-    } else if (holder) {
+    // An instance of a preview gives way at once.
+    if (holder && !displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
       report(
         `${registration.name}/${registration.id} is already registered. Your service replaces it after ${trialMs / 1_000} s`,
       );

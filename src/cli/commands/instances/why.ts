@@ -1,14 +1,11 @@
 import { formatDuration, formatList, formatLocalTime } from '../../../shared/base/text/formats.ts';
 import { joinPhrases, writeLocally } from '../../../shared/base/text/phrases.ts';
 import { type Explanation, listRows, type ShownRow } from '../../../shared/model/causes/explanation.ts';
-import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { writeWithLocalTimes } from '../../terminal/local-times.ts';
 import { type Column, paint, printable, renderData, renderTable, wrap } from '../../terminal/output.ts';
 
 interface WhyFlags extends ConnectionFlags {
@@ -51,35 +48,28 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
 async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> {
   const at = flags.at === undefined ? undefined : new Date(parseTimeMs(flags.at, '--at')).toISOString();
   const client = await clientFor(flags);
-  const explanation = await client
-    .why(name, { at, environment: flags.environment }, { consistency: flags.stale ? 'stale' : undefined })
-    .catch((error: unknown) => {
-      if (!(error instanceof RegistryError) || error.code !== 'not_found') throw error;
-      const hint = `upgrade the registry, or run "chora-manifest history ${name}"`;
-      throw new CommandError(
-        'this member runs an earlier release, which cannot explain outages',
-        exitCodes.failure,
-        hint,
-      );
-    });
+  const explanation = await client.why(
+    name,
+    { at, environment: flags.environment },
+    { consistency: flags.stale ? 'stale' : undefined },
+  );
   io.write((await renderData(explanation, flags.output)) ?? renderExplanation(explanation, io));
 }
 
 export function renderExplanation(explanation: Explanation, io: CommandIo): string {
   const { summary, statements, began_at, ended_at, affected, leaders = [], more_changes_since: since } = explanation;
   const width = widthOf(io);
-  const write = statements ? writeLocally : writeWithLocalTimes;
-  const rows = listRows(explanation).map((row) => ({ ...row, text: write(row) }));
+  const rows = listRows(explanation).map((row) => ({ ...row, text: writeLocally(row) }));
   const lasted =
     began_at && ended_at && formatDuration((Date.parse(ended_at) - Date.parse(began_at)) / 1_000, 'compact');
   const details = [
     ['Began:', began_at && showTime(began_at)],
     ['Ended:', ended_at && `${showTime(ended_at)}${lasted ? `, after ${lasted}` : ''}`],
     ['Affected:', affected.join(', ')],
-    ...leaders.map((leader) => ['Leader:', write(leader)]),
+    ...leaders.map((leader) => ['Leader:', writeLocally(leader)]),
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
   const paragraphs = [
-    paint(wrap(printable(write(joinPhrases(statements ?? [summary]))), 0, width), 'bold', io.colour),
+    paint(wrap(printable(writeLocally(joinPhrases(statements ?? [summary]))), 0, width), 'bold', io.colour),
     details.join('\n'),
     rows.length > 0 && renderTable(columns, rows, io.colour, width),
     since && `More changes: chora-manifest history --since "${formatLocalTime(since)}"`,

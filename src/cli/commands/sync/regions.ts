@@ -1,4 +1,3 @@
-import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { defaultDistance, localDatacenter } from '../../../shared/replicated/datacenters.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
@@ -48,11 +47,7 @@ async function list(flags: ConnectionFlags, io: CommandIo): Promise<void> {
   const { calls } = await clientFor(flags);
   const { datacenter = localDatacenter } = await calls.status();
   const { total } = (await calls.list({ limit: 1 })).value;
-  const { value: sources } = await calls.sources.list().catch((error: unknown) => {
-    // An older release has no sources, and therefore no peer regions.
-    if (isMembersNotFound(error)) return { value: [] };
-    throw error;
-  });
+  const { value: sources } = await calls.sources.list();
   const others = sources
     .filter(({ remote }) => remote)
     .map(({ name, distance = defaultDistance, state, instances, age, omitted }): Region => {

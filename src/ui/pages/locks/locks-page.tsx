@@ -24,7 +24,7 @@ const Locks: PageComponent = ({ query }) => {
   const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
   const identity = useIdentity();
   const [chosen, choose] = useState<LockRecord | null>(null);
-  // An older gateway does not report rights. The button is then offered, and the confirmation shows a refusal.
+  // If the rights are unknown, the button is offered, and the confirmation shows a refusal.
   const mayRevoke = (lock: LockRecord) =>
     identity === null || (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;

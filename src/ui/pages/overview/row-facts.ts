@@ -35,7 +35,7 @@ export function rowFactsOf(
   return { own, elsewhere: [...elsewhere.values()] };
 }
 
-/** A member of an earlier release sends no facts. */
+/** Only the worst problems of an overview have facts. */
 function factsFromVerdict({ service, verdict, unserved }: Problem): readonly ServiceFact[] {
   const failure = verdict?.failure;
   const texts = [...(verdict ? remarksOf(verdict) : []), ...(unserved ? [`It has ${unservedText(unserved)}.`] : [])];

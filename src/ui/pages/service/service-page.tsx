@@ -44,7 +44,6 @@ const ActionDialog = onDemand(
 );
 const ConsulFacts = onDemand(async () => (await import('./consul-facts.tsx')).ConsulFacts);
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
-const DrainList = onDemand(async () => (await import('./drains.tsx')).DrainList);
 const ExpectAdvice = onDemand(async () => (await import('./expectation.tsx')).ExpectAdvice);
 const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
@@ -154,10 +153,6 @@ function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
-          {/* The current facts have the drains, but a member of an earlier release sends none. */}
-          {summary.verdict && summary.instances_draining > 0 && explanation && !explanation.current_facts && (
-            <DrainList verdict={summary.verdict} />
-          )}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
             <EnvironmentNote instances={instances} />
             <DnsName name={name} instances={instances} consul={consul} />

@@ -19,9 +19,9 @@ interface WhyProps {
 
 /** Shows the current facts about a service and its recent outage, as `chora-manifest why` does. */
 export function Why({ explanation, hasProblem }: WhyProps) {
-  const { began_at, ended_at, cause, verdict, current_facts, affected, summary, statements, changes } = explanation;
-  // The page shows the verdict and the advice in other places. A member of an earlier release sends only the summary.
-  const lines = statements?.filter(({ kind }) => kind !== 'verdict' && kind !== 'advice') ?? [{ text: summary }];
+  const { began_at, ended_at, cause, verdict, current_facts, affected, statements, changes } = explanation;
+  // The page shows the verdict and the advice in other places.
+  const lines = statements?.filter(({ kind }) => kind !== 'verdict' && kind !== 'advice') ?? [];
   // An outage has no start if it began before the history.
   const lasts = hasProblem || Boolean(!ended_at && (began_at || cause));
   const isRecent = ended_at !== undefined && secondsSince(ended_at) < recentSeconds;

@@ -7,7 +7,7 @@ import { useResponse } from '../../access/use-response.ts';
 
 /**
  * Returns the caller's rights, so that a page offers only the actions that the caller may take.
- * @returns `undefined` until the rights arrive, and `null` if they are unknown, as behind a gateway of an earlier release
+ * @returns `undefined` until the rights arrive, and `null` if the request for them has failed
  */
 export function useIdentity(): IdentityRecord | null | undefined {
   const anonymous = useResponse(session.value ? null : 'anonymous', () =>

@@ -78,7 +78,7 @@ function Brand() {
 }
 
 export function TopBar({ page }: { readonly page: string }) {
-  const isAdmin = session.value?.identity?.admin;
+  const isAdmin = session.value?.identity.admin;
   const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || isAdmin);
   return (
     <header class={isAdmin ? 'top-bar admin' : 'top-bar'}>

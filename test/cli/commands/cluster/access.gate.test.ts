@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { redeem } from '../../../../src/consensus/transport/tls/invitations.ts';
 import { adminToken, ca, type Secured, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
 import { run } from '../../command-line.ts';
@@ -41,7 +41,6 @@ describe('at a secured member', () => {
     folder = directory.path;
     writeFileSync(join(folder, 'ca.pem'), ca);
     member = await startSecured();
-    await vi.waitUntil(() => member.member.featureLevel >= 9, 20_000);
     staging = await create('staging --write * --environment staging --environment development,staging');
     return () => member.stop().finally(directory.remove);
   });
@@ -175,45 +174,6 @@ test.each([
   const member = await scripted(() => ({}));
   const { code, err } = await run(['token', 'create', 'a', ...flags.split(' '), '--url', member.url]);
   expect([code, err, member.requests]).toEqual([2, expect.stringMatching(message), []]);
-});
-
-test('token create deletes a token that has come back without its environments, and never prints it', async () => {
-  const member = await scripted(() => ({
-    status: 201,
-    body: { name: 'a', write: ['*'], admin: false, token: 'mft_x' },
-  }));
-  const { code, out, err } = await run([
-    'token',
-    'create',
-    'a',
-    '--write',
-    '*',
-    '--environment',
-    'staging',
-    '--url',
-    member.url,
-  ]);
-  expect([code, out, err]).toEqual([1, '', expect.stringContaining('upgrade all members')]);
-  expect([member.last.method, member.last.url.pathname]).toEqual(['DELETE', '/v1/tokens/a']);
-});
-
-test.each(['--read-keys', '--write-keys'])('token create reports a member that ignores %s', async (flag) => {
-  const member = await scripted(() => ({ status: 201, body: { name: 'a', write: [], admin: false, token: 'mft_x' } }));
-  const { code, out, err } = await run(['token', 'create', 'a', flag, '', '--url', member.url]);
-  expect([code, out, err]).toEqual([1, '', expect.stringContaining('does not support --read-keys and --write-keys')]);
-  expect(member.last.method).toBe('DELETE');
-});
-
-test('import fails at a member that is too old for keys, and names the keys', async () => {
-  const [consul, member] = [await consulWith(['a']), await scripted(() => ({ body: statusOf() }))];
-  const { code, err } = await run(['import', 'consul', consul.url, '--url', member.url]);
-  expect([code, err]).toEqual([1, expect.stringContaining('keys (1): "a". This cluster cannot store keys')]);
-});
-
-test('token create sends no new field for a token that an earlier release can create', async () => {
-  const member = await scripted(({ body }) => ({ status: 201, body }));
-  await run(['token', 'create', 'a', '--write', 'a', '--url', member.url]);
-  expect(member.last.body).toEqual({ name: 'a', write: ['a'], admin: false });
 });
 
 test('whoami shows the environments of each rule that a JWT matches', async () => {

@@ -38,7 +38,7 @@ test('status shows the peer regions with their lag, apart from the other sources
   expect(out).not.toContain('\u001b');
 });
 
-test('status omits the sources of an older member, and of a member without a leader', async () => {
+test('status omits the sources that a member refuses, and those of a member without a leader', async () => {
   expect(await statusWith(notFound)).toMatchObject({ code: 0, out: expect.not.stringContaining('SOURCE'), err: '' });
   const { code, out } = await statusWith({ body: { sources } }, { ...statusOf(), leader: null });
   expect([code, out]).toEqual([4, expect.not.stringContaining('SOURCE')]);

@@ -57,14 +57,6 @@ describe('graph', () => {
     ]);
   });
 
-  it('warns that it shows all environments if a member of 0.2.0 sends no verdicts', async () => {
-    const { code, out, err } = await graph(shop, '--environment', 'staging');
-    const whole = await graph(shop);
-    expect([code, out, whole.err]).toEqual([0, whole.out, '']);
-    expect(err).toMatch(/^warning: .*all environments/);
-    expect((await graph(shop, 'nobody', '--environment', 'staging')).err).toContain('is not registered, and');
-  });
-
   it('of one service has what it depends on, or what depends on it', async () => {
     expect((await graph(shop, 'stock')).out).toBe(
       'stock up\n├── mail missing\n└── store up\n\nmissing: mail, required by stock\n',

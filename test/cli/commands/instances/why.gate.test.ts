@@ -49,11 +49,6 @@ it('prints the summary, the period, the affected services and the table of chang
   ]);
 });
 
-it('prints the summary and the facts of a member of an earlier release', async () => {
-  const { statements: _, changes: _changes, more_changes_since: _since, ...body } = crash;
-  expect((await why({ body })).out).toMatch(/^billing crashed at .* b-1 ended with exit code 7\.\n$/s);
-});
-
 it('prints only the summary if there was no outage', async () => {
   const body: Explanation = { service: 'billing', summary: 'billing is up.', facts: [], affected: [] };
   expect(await why({ body })).toEqual({ code: 0, out: 'billing is up.\n', err: '' });
@@ -87,9 +82,4 @@ it('escapes the text of clients, and fits a terminal', async () => {
   const statements = [{ kind: 'fact', text }];
   const { out } = await why({ body: { ...crash, statements, changes, affected: [text] } }, [], true);
   expect(out.split('\n').filter((line) => line.length > 100 || /[\p{Cc}\p{Bidi_Control}]/u.test(line))).toEqual([]);
-});
-
-it('reports that a member of an earlier release cannot explain outages', async () => {
-  const { code, err } = await why({ status: 404, body: { error: 'not_found', message: 'No such path.' } });
-  expect([code, err]).toEqual([1, expect.stringContaining('earlier release')]);
 });

@@ -15,14 +15,6 @@ async function peerRegion(datacenter: string | undefined, records: readonly obje
   const tokens = new Set<string | undefined>();
   const server = createServer(({ url = '', headers }, response) => {
     tokens.add(headers.authorization);
-    if (url.includes('include_environment')) {
-      // The peer region answers as release 0.6.0 does.
-      response.writeHead(400, { 'content-type': 'application/json', 'x-manifest-index': '7' });
-      const field = 'include_environment';
-      return void response.end(
-        JSON.stringify({ error: 'invalid_parameter', message: `Unknown parameter ${field}.`, field }),
-      );
-    }
     if (url.startsWith('/v1/watch')) {
       response.writeHead(200, { 'content-type': 'text/event-stream' });
       for (const each of records) response.write(`event: current\ndata: ${JSON.stringify(each)}\n\n`);
@@ -62,12 +54,12 @@ test('copies a region under its own name, shows omissions as text, and sends it 
   expect((out + sources).replaceAll('\n', '')).not.toMatch(/\p{Cc}/u);
 });
 
-test('refuses its own cluster, a region with its own name, and an older region without --source', async () => {
+test('refuses its own cluster, a region with its own name, and a region without a name', async () => {
   await using local = await startTestRegistry();
   for (const [url, message] of [
     [local.url, 'a cluster cannot follow itself'],
     [(await peerRegion('dc1')).url, 'both regions have the name "dc1"'],
-    [(await peerRegion(undefined)).url, 'runs an older release'],
+    [(await peerRegion(undefined)).url, 'does not report its name'],
   ] as const) {
     const { code, err } = await run(['sync', 'manifest', url, '--url', local.url]);
     expect([code, err]).toEqual([2, expect.stringContaining(message)]);

@@ -158,11 +158,3 @@ test('needs attention below the greatest minimum of an environment, even if noth
   world.start('mail/b', { ...production, version: '2.0.0' });
   expect([said('mail'), problems()]).toEqual([['up', false], []]);
 });
-
-test('status does not attribute a problem to an environment if a member of 0.2.0 sends no verdict', () => {
-  world.start('mail/a', { environment: 'staging' });
-  world.lapse('mail/a');
-  const { overview } = readsOf(world);
-  const problems = overview.problems.map(({ verdict: _verdict, ...problem }) => problem);
-  expect(renderOverview({ ...overview, problems }, false, 'production')).toMatch(/ needs? attention\n/);
-});
