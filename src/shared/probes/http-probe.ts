@@ -77,11 +77,14 @@ function endpointOfUrl({ origin }: URL) {
 }
 
 function send(url: URL, { method = 'GET', headers, body }: HttpRequest, attempt: Attempt): Promise<IncomingMessage> {
+  // Node.js adds no length for methods such as GET and DELETE, and the target would then ignore the body.
+  const isChunked = Object.keys(headers ?? {}).some((name) => name.toLowerCase() === 'transfer-encoding');
+  const length = body && !isChunked ? { 'content-length': Buffer.byteLength(body) } : {};
   return new Promise((resolve, fail) => {
     const options = {
       method,
       path: url.pathname + url.search,
-      headers: { host: url.host, 'user-agent': `chora-manifest/${version}`, accept: '*/*', ...headers },
+      headers: { host: url.host, 'user-agent': `chora-manifest/${version}`, accept: '*/*', ...headers, ...length },
       createConnection: () => attempt.connect(url.protocol === 'https:', 'http/1.1', endpointOfUrl(url)),
       maxHeaderSize: maxHeaderBytes,
       // Shell scripts end their lines with a bare line feed. Lenient parsing is safe here: a connection has one request,

@@ -205,6 +205,21 @@ describe('an HTTP check', () => {
     expect(seen).toEqual(['POST', '/a?b=c', 'web', 'k', '{}']);
   });
 
+  test.each(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE', 'PUT'])(
+    'sends a body with its length for %s',
+    async (method) => {
+      const seen: unknown[] = [];
+      const url = await serve(async (request, response) => {
+        seen.push([request.headers['content-length'], await text(request)]);
+        response.writeHead(request.url === '/moved' ? 307 : 200, { location: '/' }).end();
+      });
+      await probe('http', `${url}/moved`, { method, body: '"ä"' });
+      await probe('http', url, { method, body: '"ä"', headers: { 'Content-Length': '1' } });
+      await probe('http', url, { method, body: '"ä"', headers: { 'Transfer-Encoding': 'chunked' } });
+      expect(seen).toEqual([...Array(3).fill(['4', '"ä"']), [undefined, '"ä"']]);
+    },
+  );
+
   const redirectTo = (location: string, status = 302) =>
     serve((_, response) => response.writeHead(status, { location }).end());
 
