@@ -6,6 +6,7 @@ import { runInProcessGroup } from '../shared/base/runtime/process-group.ts';
 import { errorText } from '../shared/base/text/error-text.ts';
 import { shortLine } from '../shared/base/text/printable.ts';
 import type { ConfiguredWatch } from './config/agent-config.ts';
+import { hasChanged } from './watch-results.ts';
 
 /**
  * Runs the `watches` of Consul's files. Each watch repeats a blocking query, and runs its program for the first result and
@@ -83,7 +84,7 @@ async function follow(running: Running, agent: URL, options: AgentWatchOptions):
   const { logger, facilities = systemFacilities } = options;
   const [{ watch }, { signal }] = [running, running.stopping];
   const place = () => ({ file: running.watch.file, line: running.watch.line });
-  let handled: string | undefined;
+  let previous: string | undefined;
   let index = '';
   let failures = 0;
   while (!signal.aborted) {
@@ -102,15 +103,16 @@ async function follow(running: Running, agent: URL, options: AgentWatchOptions):
     }
     failures = 0;
     index = result.index;
-    if (result.json === handled) {
+    const isChanged = hasChanged(watch.type, previous, result.json);
+    previous = result.json;
+    if (!isChanged) {
       const restMs = startedMs + minRepeatMs - facilities.monotonicMs();
       if (restMs > 0) await sleep(facilities, restMs, signal);
       continue;
     }
-    handled = result.json;
     const { exitCode, problem, output } = await runInProcessGroup(watch.args, {
       signal,
-      input: `${handled}\n`,
+      input: `${result.json}\n`,
       env: { CONSUL_INDEX: index },
     });
     if (exitCode !== 0 && !signal.aborted) {

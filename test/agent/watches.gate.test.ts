@@ -101,6 +101,30 @@ it('backs off while reads fail, and runs the program only for a different result
   expect(warnings).toHaveLength(1);
 });
 
+it('runs the program of a service for a new status or output, but not for a restart of the registry', async () => {
+  const presumed = 'This result is from before the restart of the registry. There is no newer result yet.';
+  const results = [
+    ['passing', 'Connected'],
+    ['passing', presumed],
+    ['passing', presumed],
+    ['passing', 'Connected again'],
+    ['critical', 'Refused'],
+    ['critical', ''],
+    ['critical', 'Refused'],
+    ['critical', 'Timeout'],
+  ];
+  let reads = 0;
+  const url = await serving((_, response) => {
+    const [Status, Output] = results[reads++] ?? [];
+    const indexes = { CreateIndex: reads, ModifyIndex: reads };
+    const entry = { Node: indexes, Service: { ID: 'web', ...indexes }, Checks: [{ Status, Output, ...indexes }] };
+    if (Status) response.writeHead(200, { 'X-Consul-Index': reads }).end(JSON.stringify([entry]));
+  });
+  const { inputs } = await watching({ type: 'service', service: 'web' }, url);
+  await expect.poll(() => reads, patiently).toBe(results.length + 1);
+  expect(inputs().map(([{ Checks }]) => Checks[0].Output)).toEqual(['Connected', 'Refused', 'Timeout']);
+});
+
 it('logs the output of a program that fails', async () => {
   const { warnings } = await watching({ type: 'services' }, registry.url, 'echo broken >&2; exit 3');
   await expect.poll(() => warnings, patiently).toMatchObject([{ exitCode: 3, output: 'broken\n' }]);

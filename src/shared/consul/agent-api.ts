@@ -129,3 +129,6 @@ export const textHeaders = {
   'x-content-type-options': 'nosniff',
   'content-type': 'text/plain; charset=utf-8',
 } as const;
+
+/** The output of a check whose status is presumed. */
+export const presumedOutput = 'This result is from before the restart of the registry. There is no newer result yet.';
