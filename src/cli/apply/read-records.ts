@@ -4,7 +4,7 @@
  */
 
 import { mergePatch } from '../../shared/base/merge-patch.ts';
-import { isObject } from '../../shared/consul/file-definitions.ts';
+import { patchBetween } from '../../shared/model/patches.ts';
 import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
 import { updatableFields } from '../../shared/replicated/stored/fields.ts';
@@ -55,8 +55,7 @@ export function nullWarning(
 /** Why an entry must not replace the instance, or `undefined` if it may. */
 export function hiddenPartsRefusal(entry: FileEntry, before: InstanceRecord): string | undefined {
   const update = updateFor(entry, before);
-  // An update would not change the address that Consul's API shows.
-  if (isOfConsul(before) && 'revision' in entry.body && (!update || 'interfaces' in update)) {
+  if (isOfConsul(before) && 'revision' in entry.body && !update) {
     return `The id is one from Consul's API, and the record lacks what only that API shows. Apply the service's Consul file instead, or remove "revision" to replace the whole instance.`;
   }
   const id = incompleteChecks(entry).find((id) =>
@@ -85,15 +84,4 @@ function incompleteChecks({ body, complete }: FileEntry): readonly string[] {
     const isRead = 'since' in given || 'revision' in body;
     return isRead && canHaveHiddenParts(check) && !('headers' in given || 'body' in given) ? check.id : [];
   });
-}
-
-/** The JSON merge patch that turns one value into another. */
-function patchBetween(from: unknown, to: unknown): unknown {
-  if (!isObject(from) || !isObject(to)) return to;
-  const before = new Map(Object.entries(from));
-  const removed = [...before.keys()].filter((key) => !Object.hasOwn(to, key)).map((key) => [key, null]);
-  const changed = Object.entries(to)
-    .filter(([key, value]) => !before.has(key) || sortedJson(value) !== sortedJson(before.get(key)))
-    .map(([key, value]) => [key, patchBetween(before.get(key), value)]);
-  return Object.fromEntries([...removed, ...changed]);
 }

@@ -1,6 +1,7 @@
+import { withRemovedMeta } from '../../shared/model/consul/updated-service.ts';
 import { updated } from '../../shared/model/validation/instance-requests.ts';
 import type { CommandResult, Instance, RegisterCommand } from '../../shared/replicated/machine.ts';
-import { ownerOf, refuseHosted } from '../../shared/replicated/owners.ts';
+import { ownerOf, refuseExternalNode, refuseHosted } from '../../shared/replicated/owners.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -60,6 +61,7 @@ export class Updates {
         throw this.#heartbeats.notRenewable(update, instance, options);
       }
       refuseHosted(instance.registration);
+      refuseExternalNode(instance.registration);
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry
       // could undo a newer write.
       const command = this.#commandFor(instance, update, options);
@@ -78,7 +80,7 @@ export class Updates {
     update: InstanceUpdate,
     options: WriteOptions,
   ): RegisterCommand {
-    const registration = withOwningNode(updated(before, update), options);
+    const registration = withOwningNode(withRemovedMeta(updated(before, update), before), options);
     const isAdded = (dependency: string) => !before.metadata.dependencies?.includes(dependency);
     const validateDependencies =
       this.#context.settings.validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);

@@ -11,6 +11,6 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
   return objectOf([...merged]);
 }
 
-function isObject(value: unknown): value is object {
+export function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -43,3 +43,14 @@ export function refuseHosted(registration: Owned | undefined): void {
       : `The service ${JSON.stringify(id)} belongs to the host agent of ${agent}. Send the request to that agent, or change the agent's files and run "consul reload".`;
   throw new RegistryError('validation_error', message);
 }
+
+/**
+ * Refuses an update of the instance that stands for an external node. Each service of the node has a copy of the node's
+ * address and meta, which only `catalog/register` keeps current.
+ * @throws RegistryError `validation_error`
+ */
+export function refuseExternalNode({ name, compat }: Owned): void {
+  if (!compat?.consul.external || !standsForNodes(name)) return;
+  const message = `This instance stands for the external node ${compat.consul.agent}. Change it with PUT /v1/catalog/register.`;
+  throw new RegistryError('validation_error', message);
+}

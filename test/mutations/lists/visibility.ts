@@ -8,7 +8,7 @@ export const visibilityMutations: readonly Mutation[] = [
   {
     problem: null,
     title: "A text in Consul's Meta.environment that looks like a further environment hides the service",
-    file: 'src/shared/consul/mapping.ts',
+    file: 'src/shared/model/consul/native-fields.ts',
     search: "key === 'environment' ? environment !== undefined : ",
     replacement: '',
     caughtBy: ofEnvironments,

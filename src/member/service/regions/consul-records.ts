@@ -1,3 +1,4 @@
+import { consulServiceOf } from '../../../shared/model/consul/updated-service.ts';
 import type { CurrentRecord } from '../../../shared/model/results.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
@@ -8,13 +9,8 @@ import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
  * own instance gets no such field: it is no service in Consul's API, and a source would refuse its empty id.
  */
 export function withConsul<T extends object>(record: T, { registration }: Instance): T & Pick<CurrentRecord, 'consul'> {
-  if (!registration.compat || isNodeInstance(registration)) return record;
-  const {
-    agent: _agent,
-    checks: _checks,
-    hosted: _hosted,
-    external: _external,
-    ...consul
-  } = registration.compat.consul;
+  const service = consulServiceOf(registration);
+  if (!service || isNodeInstance(registration)) return record;
+  const { agent: _agent, checks: _checks, hosted: _hosted, external: _external, ...consul } = service;
   return { ...record, consul };
 }

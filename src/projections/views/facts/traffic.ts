@@ -5,6 +5,7 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { unservedText } from '../../../shared/model/advice/unserved.ts';
+import { consulServiceOf } from '../../../shared/model/consul/updated-service.ts';
 import { reachedAmong } from '../../../shared/model/selector/reach.ts';
 import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
@@ -64,10 +65,9 @@ function* describingListed({ listed, covers, clusterEvents = [] }: Scene): Slice
   let hasPresumed = false;
   for (const instance of listed?.instances() ?? []) {
     if (slice.isOver()) yield;
-    const { compat, metadata } = instance.registration;
-    if (!covers(metadata.environment)) continue;
+    if (!covers(instance.registration.metadata.environment)) continue;
     hasPresumed ||= instance.presumed !== undefined && isServing(instance) && isTakenAsUp(instance);
-    const meta = compat?.consul?.meta;
+    const meta = consulServiceOf(instance.registration)?.meta;
     if (meta && hasNoAddress(meta)) append(byReason, meta[noAddressReasonKey] ?? '', labelOf(instance));
   }
   const sentences = [...byReason].slice(0, maxReasons).map(([reason, labels]) => {

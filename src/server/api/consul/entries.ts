@@ -1,6 +1,12 @@
 import { isIP, isIPv6 } from 'node:net';
-import { type AgentServiceHealth, nodeIdOf, serviceHealthOf } from '../../../shared/consul/agent-api.ts';
+import {
+  type AgentServiceHealth,
+  nodeIdOf,
+  presumedOutput,
+  serviceHealthOf,
+} from '../../../shared/consul/agent-api.ts';
 import { shownService } from '../../../shared/model/consul/shown-service.ts';
+import type { WeightLookup } from '../../../shared/model/consul/weights.ts';
 import type { ElectionLookup } from '../../../shared/model/selector/selector.ts';
 import { withTrueLabels } from '../../../shared/model/selector/shown-labels.ts';
 import { traffic } from '../../../shared/model/traffic.ts';
@@ -34,20 +40,29 @@ export interface CatalogEntry {
   readonly isNode?: true;
 }
 
+/** What an entry shows only in view of the other instances of its service. */
+export interface Peers {
+  readonly elections: ElectionLookup;
+  readonly weights: WeightLookup;
+}
+
 /**
  * Returns `null` for an instance that Consul's clients do not see. Members are hidden, because Traefik would route to them.
- * @param elections is `null` if the entry must have the tags and the `Meta` as they were registered
+ * @param peers is `null` if the entry must have the labels and the weights as they were registered
  */
 export function entryOf(
   instance: Instance,
   ownDatacenter: string,
   origin: IndexOrigin,
-  elections: ElectionLookup | null,
+  peers: Peers | null,
 ): CatalogEntry | null {
   const { datacenter = ownDatacenter } = instance.registration;
   const isHidden = instance.registration.name === membersService || isNodeInstance(instance.registration);
   const registered = isHidden ? null : shownService(instance);
-  const service = registered && elections ? withTrueLabels(registered, instance, elections) : registered;
+  const service =
+    registered && peers
+      ? { ...withTrueLabels(registered, instance, peers.elections), weights: peers.weights(instance) }
+      : registered;
   return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, origin) };
 }
 
@@ -168,8 +183,6 @@ export interface HealthCheck {
   readonly Status: string;
   readonly [field: string]: unknown;
 }
-
-const presumedOutput = 'This result is from before the restart of the registry. There is no newer result yet.';
 
 /** Consul has no status `unknown`. The table in `shared/model/traffic.ts` says what stands in for it. */
 function statusOfCheck(state: CheckState | undefined, instance: Instance): string {

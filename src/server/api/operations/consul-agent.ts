@@ -2,7 +2,7 @@ import { unknown } from '../../../shared/consul/agent-api.ts';
 import { type Copy, copyView } from '../../../shared/consul/copy-view.ts';
 import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../../shared/consul/definitions.ts';
 import { isRegisteredAs, toHostedRegistration } from '../../../shared/consul/hosted-registration.ts';
-import { toDefinition, toRegistration } from '../../../shared/consul/mapping.ts';
+import { keepingUpdates, toDefinition, toRegistration } from '../../../shared/consul/mapping.ts';
 import { nodeView } from '../../../shared/consul/node-view.ts';
 import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
@@ -254,7 +254,10 @@ export class ConsulAgent {
     await this.#compat.drain(instance.registration, reason, this.#optionsFor(instance.registration.name), force);
   }
 
-  /** Reads, changes and writes a service. If another write has changed the service in between, it begins again. */
+  /**
+   * Reads, changes and writes a service. If another registration has changed the service in between, it begins again.
+   * @param claim is given for a registration, which also replaces what updates have changed
+   */
   async #change(
     kind: 'service' | 'check',
     id: string,
@@ -267,7 +270,8 @@ export class ConsulAgent {
       const service = change(before ? toDefinition(before.registration) : null);
       if (!service) return;
       const { body: mapped, compat } = toRegistration(service);
-      const body = { ...mapped, name: this.#allowedName(mapped, service.name, before) };
+      const fields = claim ? mapped : keepingUpdates(mapped, before?.registration);
+      const body = { ...fields, name: this.#allowedName(fields, service.name, before) };
       await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
       if (isRenamed) refuseMove(before, body);

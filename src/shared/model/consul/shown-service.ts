@@ -1,18 +1,16 @@
 import type { ShownService } from '../../replicated/consul/compat.ts';
 import { endpointsOf } from '../../replicated/endpoints.ts';
 import type { Instance } from '../../replicated/machine.ts';
-import { defaultWeight, inService, maxWeight } from '../../replicated/maintenance.ts';
+import { consulServiceOf } from './updated-service.ts';
 
-/** Returns an instance as Consul's API and DNS show it, or `null` for a native instance without a host and a port. */
-export function shownService({ registration, maintenance = inService }: Instance): ShownService | null {
-  const { name, id, version, interfaces, metadata, compat } = registration;
-  const passing = Math.ceil(maintenance.weight / defaultWeight);
-  if (compat) {
-    const { weights } = compat.consul;
-    // The registered weights are shown, unless an operator has given the instance another weight.
-    const isOwn = Math.min(weights.passing * defaultWeight, maxWeight) === maintenance.weight;
-    return isOwn ? compat.consul : { ...compat.consul, weights: { ...weights, passing } };
-  }
+/**
+ * Returns an instance as Consul's API and DNS show it, or `null` for a native instance without a host and a port. The weights
+ * are the registered ones, and `weights.ts` has those that apply.
+ */
+export function shownService({ registration }: Instance): ShownService | null {
+  const service = consulServiceOf(registration);
+  if (service) return service;
+  const { name, id, version, interfaces, metadata } = registration;
   const [endpoint] = endpointsOf(interfaces, metadata);
   if (!endpoint) return null;
   const meta: [string, string][] = [];
@@ -26,7 +24,7 @@ export function shownService({ registration, maintenance = inService }: Instance
     port: endpoint.port,
     tags: metadata.tags ?? [],
     meta: Object.fromEntries(meta),
-    weights: { passing, warning: 1 },
+    weights: { passing: 1, warning: 1 },
     others: {},
   };
 }

@@ -31,7 +31,7 @@ export function withTrueLabels(service: ShownService, instance: Instance, electi
 }
 
 /**
- * A source or an update can set the environment without changing the `Meta` that was registered. A name such as `qa` stays,
+ * A source can set the environment without naming it in the `Meta`. A name such as `qa` stays,
  * because programs filter by it. A further environment needs both keys, so that a copy through Consul's API keeps it.
  */
 function withEnvironment(meta: ShownService['meta'], environment: string): ShownService['meta'] {

@@ -368,10 +368,11 @@ it("keeps what only Consul's API shows of a record that was read", async () => {
   await call(registry.url, 'PUT', '/v1/agent/service/register', { Name: 'My_Db', Port: 1, Tags: ['Not Native'] });
   const [record] = await client.list();
   expect((await applyAll([{ ...record, version: '2.0.0' }])).code).toBe(0);
-  const moved = await applyAll([{ ...record, interfaces: { TCP: address } }]);
-  expect(moved).toMatchObject({ code: 2, err: expect.stringContaining("Apply the service's Consul file") });
+  expect((await applyAll([{ ...record, interfaces: { TCP: '10.0.0.2:2' } }])).code).toBe(0);
+  const replaced = await applyAll([{ ...record, ttl: { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 } }]);
+  expect(replaced).toMatchObject({ code: 2, err: expect.stringContaining("Apply the service's Consul file") });
   const { body } = await call(registry.url, 'GET', '/v1/agent/service/My_Db');
-  expect(body).toMatchObject({ Service: 'My_Db', Tags: ['Not Native'] });
+  expect(body).toMatchObject({ Service: 'My_Db', Address: '10.0.0.2', Port: 2, Tags: ['Not Native'] });
 });
 
 it('changes the address in the record of an instance whose id is a UUID', async () => {
