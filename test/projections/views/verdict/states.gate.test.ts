@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from 'vitest';
-import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { verdictFor, verdictText } from '../../../../src/shared/model/verdict.ts';
