@@ -20,6 +20,7 @@ export function brokenRosterInvariants(state: ProjectedState): string[] {
     for (const roster of state.rosters.of(service.name)) {
       assert(!isPreview(roster.environment), 'A preview has no roster', roster.environment);
       uncounted -= roster.serving;
+      assert(roster.surplus.length <= roster.serving, 'Only serving instances are surplus', service.name);
       for (const { of } of roster.vacancies.all()) {
         const instance = service.find(of.id);
         assert(

@@ -1,6 +1,9 @@
+import { maxScanned, type Rank, type Slot, SlotLists } from './slot-lists.ts';
+
 export interface Occupant {
   readonly id: string;
   readonly site?: string | undefined;
+  readonly host?: string | undefined;
 }
 
 /** A set keeps the sums of these numbers over its items, so that reading them takes constant time. */
@@ -9,38 +12,59 @@ export interface Measures<Item> {
   digestOf(item: Item): number;
 }
 
-/** A slot is emptied instead of being taken out of the lists, which keeps a deletion cheap. */
-interface Slot<Item> {
-  item: Item | undefined;
+export interface PlacesOptions<Item> {
+  readonly measures?: Measures<Item>;
+  /** With this function, the newest item is the one with the highest rank, whenever it was added. */
+  readonly recencyOf?: Rank<Item>;
+  /** `newestOnHost` needs this. */
+  readonly indexesHosts?: boolean;
 }
 
+/** The key `undefined` has all slots. The other keys are sites, and the results of `keyOfHost`. */
+type Lists<Item> = SlotLists<string | undefined, Item>;
+
+/** No site begins with a space. */
+const keyOfHost = (host: string): string => ` ${host}`;
+
+const noOptions = {};
+
 /**
- * An ordered set that finds the item with an id, the newest item at a site, and the newest of all, each in constant time.
- * Thousands of instances of one service can fail together. Most sets are empty, and then have no map.
+ * An ordered set that finds an item by its id, its site or its rank, without reading all items. Thousands of instances of one
+ * service can fail together, even at one site. Most sets are empty, and then have no map.
  */
 export class Places<Item extends { readonly of: Occupant }> {
   #byId: Map<string, Slot<Item>> | undefined;
-  /** The slots in their order, by site. The key `undefined` has all slots. The first search builds this index. */
-  #lists: Map<string | undefined, Slot<Item>[]> | undefined;
+  /** The first search builds this index. */
+  #lists: Lists<Item> | undefined;
+  #slots = 0;
   #emptySlots = 0;
+  /** The slots that `set` has filled since `takeChanged`. Without this list, all slots count as changed. */
+  #changed: Slot<Item>[] | undefined;
   /** The sums of the items' measures. */
   bytes = 0;
   digest = 0;
-  readonly #measures: Measures<Item> | undefined;
+  readonly #options: PlacesOptions<Item>;
 
-  constructor(measures?: Measures<Item>) {
-    this.#measures = measures;
+  constructor(options: PlacesOptions<Item> = noOptions) {
+    this.#options = options;
   }
 
   get size(): number {
     return this.#byId?.size ?? 0;
   }
 
-  /** Returns a new list with the oldest item first. */
+  /** Returns a new list in the order in which the items were added. */
   all(): Item[] {
     const items: Item[] = [];
     if (this.#byId) for (const { item } of this.#byId.values()) items.push(item as Item);
     return items;
+  }
+
+  /** Returns at least the items that were set since the last call. */
+  takeChanged(wantsAll: boolean): Item[] {
+    const changed = wantsAll ? undefined : this.#changed;
+    this.#changed = this.size > maxScanned ? [] : undefined;
+    return changed ? [...new Set(changed)].flatMap(({ item }) => item ?? []) : this.all();
   }
 
   get(id: string): Item | undefined {
@@ -52,69 +76,94 @@ export class Places<Item extends { readonly of: Occupant }> {
     return this.get(id) ?? (site === undefined ? undefined : this.newest(site));
   }
 
-  /** Returns the newest item at a site that fits. It reads the later items of that site. */
-  newestAt(site: string | undefined, fits: (item: Item) => boolean): Item | undefined {
-    if (site === undefined || !this.newest(site)) return undefined;
-    return this.#lists?.get(site)?.findLast(({ item }) => item && fits(item))?.item;
-  }
-
-  /** Returns the oldest item that fits. It reads all items before it. */
-  oldest(fits: (item: Item) => boolean): Item | undefined {
-    for (const { item } of this.#byId?.values() ?? []) if (fits(item as Item)) return item;
-    return undefined;
-  }
-
   newest(site?: string): Item | undefined {
-    if (!this.#byId) return undefined;
-    if (!this.#lists) {
-      this.#lists = new Map();
-      for (const slot of this.#byId.values()) this.#index(slot);
-    }
-    const slots = this.#lists.get(site) ?? [];
-    while (slots.length > 0 && !slots.at(-1)?.item) slots.pop();
-    return slots.at(-1)?.item;
+    const { recencyOf } = this.#options;
+    return recencyOf ? this.#indexed()?.highest(site, recencyOf) : this.#indexed()?.last(site);
+  }
+
+  /** Returns the last item at a site whose rank is at least `bound`. */
+  newestAt(site: string | undefined, rank: Rank<Item>, bound?: number): Item | undefined {
+    return site === undefined ? undefined : this.#indexed()?.find(site, 'last', rank, bound);
+  }
+
+  newestOnHost(host: string, rank: Rank<Item>, bound: number): Item | undefined {
+    return this.newestAt(keyOfHost(host), rank, bound);
+  }
+
+  /** Returns the first item whose rank is at least `bound`. */
+  oldest(rank: Rank<Item>, bound: number): Item | undefined {
+    return this.#indexed()?.find(undefined, 'first', rank, bound);
+  }
+
+  /** Returns whether the site of an occupant has an item with another id, whose rank is at least `bound`. */
+  hasOtherThan({ id, site }: Occupant, rank: Rank<Item>, bound?: number): boolean {
+    const last = this.newestAt(site, rank, bound);
+    return last !== undefined && (last.of.id !== id || this.#lists?.find(site, 'first', rank, bound) !== last);
   }
 
   /** An item keeps the position of an earlier one with its id and its site. Any other item becomes the newest. */
   set(item: Item): void {
-    const known = this.#byId?.get(item.of.id);
+    const { id, site, host } = item.of;
+    const known = this.#byId?.get(id);
+    const before = known?.item;
     this.#measure(item, 1);
-    if (known?.item && known.item.of.site === item.of.site) {
-      this.#measure(known.item, -1);
+    if (known && before && before.of.site === site && (!this.#options.indexesHosts || before.of.host === host)) {
+      this.#measure(before, -1);
       known.item = item;
+      this.#reindex(known, item);
+      this.#noteChanged(known);
       return;
     }
-    this.delete(item.of.id);
-    const slot = { item };
+    this.delete(id);
+    const slot = { item, number: this.#slots++ };
     this.#byId ??= new Map();
-    this.#byId.set(item.of.id, slot);
-    if (this.#lists) this.#index(slot);
+    this.#byId.set(id, slot);
+    if (this.#lists) this.#index(slot, this.#lists);
+    this.#noteChanged(slot);
   }
 
   delete(id: string): void {
     const slot = this.#byId?.get(id);
-    if (!slot?.item) return;
-    this.#measure(slot.item, -1);
+    const item = slot?.item;
+    if (!slot || !item) return;
+    this.#measure(item, -1);
     slot.item = undefined;
+    this.#reindex(slot, item);
     this.#byId?.delete(id);
-    if (this.size === 0) this.#byId = undefined;
+    if (this.size === 0) this.#byId = this.#changed = undefined;
     if (++this.#emptySlots <= this.size) return;
     this.#lists = undefined;
     this.#emptySlots = 0;
   }
 
-  #measure(item: Item, sign: 1 | -1): void {
-    if (!this.#measures) return;
-    this.bytes += sign * this.#measures.bytesOf(item);
-    this.digest = (this.digest + sign * this.#measures.digestOf(item)) | 0;
+  #noteChanged(slot: Slot<Item>): void {
+    if (this.#changed && this.#changed.push(slot) > this.size / 2) this.#changed = undefined;
   }
 
-  #index(slot: Slot<Item>): void {
-    const site = slot.item?.of.site;
-    for (const key of site === undefined ? [undefined] : [undefined, site]) {
-      const slots = this.#lists?.get(key);
-      if (slots) slots.push(slot);
-      else this.#lists?.set(key, [slot]);
-    }
+  #measure(item: Item, sign: 1 | -1): void {
+    const { measures } = this.#options;
+    if (!measures) return;
+    this.bytes += sign * measures.bytesOf(item);
+    this.digest = (this.digest + sign * measures.digestOf(item)) | 0;
+  }
+
+  #indexed(): Lists<Item> | undefined {
+    if (this.#lists || !this.#byId) return this.#lists;
+    this.#lists = new SlotLists();
+    for (const slot of this.#byId.values()) this.#index(slot, this.#lists);
+    return this.#lists;
+  }
+
+  #index(slot: Slot<Item>, lists: Lists<Item>): void {
+    for (const key of this.#keysOf(slot.item as Item)) lists.add(key, slot);
+  }
+
+  #reindex(slot: Slot<Item>, item: Item): void {
+    if (this.#lists) for (const key of this.#keysOf(item)) this.#lists.changed(key, slot);
+  }
+
+  #keysOf({ of: { site, host } }: Item): (string | undefined)[] {
+    const keys = site === undefined ? [undefined] : [undefined, site];
+    return this.#options.indexesHosts && host !== undefined ? [...keys, keyOfHost(host)] : keys;
   }
 }

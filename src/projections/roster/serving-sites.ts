@@ -3,7 +3,7 @@ import { siteOfHeader } from '../../shared/replicated/drains/addresses.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import { shortSite } from './footprint.ts';
-import type { Occupant } from './places.ts';
+import { type Occupant, Places } from './places.ts';
 
 /** A scan costs about a tenth as much as the index, which parses every address. So a rollout gets the index soon. */
 const maxScans = 8;
@@ -11,34 +11,49 @@ const maxScans = 8;
 /** Instances that start this close to each other have started together. */
 export const togetherMs = 5_000;
 
-interface Serving {
-  readonly site: string;
-  readonly registeredAtMs: number;
+interface Registered {
+  readonly of: Occupant & { readonly registeredAtMs: number };
 }
 
-export type CountsAsTwin = (other: Pick<Serving, 'registeredAtMs'>) => boolean;
+/** Only the instances count that have registered at `fromMs` or later, or else at `untilMs` or earlier. */
+export interface TwinTimes {
+  readonly fromMs: number;
+  readonly untilMs?: number;
+}
+
+export const anyTime: TwinTimes = { fromMs: -Number.MAX_VALUE };
+
+const lateness = ({ of }: Registered): number => of.registeredAtMs;
+const earliness = ({ of }: Registered): number => -of.registeredAtMs;
+
+/** Returns whether the places have another id at the site of an occupant. */
+export function hasTwinIn<Item extends Registered>(places: Places<Item>, occupant: Occupant, times = anyTime): boolean {
+  const { fromMs, untilMs } = times;
+  if (places.hasOtherThan(occupant, lateness, fromMs)) return true;
+  return untilMs !== undefined && places.hasOtherThan(occupant, earliness, -untilMs);
+}
 
 /** Says at which sites the instances of one service serve. It exists only while new instances look for vacancies. */
 export class ServingSites {
   readonly #listed: () => Iterable<InstanceHeader>;
   /** The index is `null` until more than `maxScans` questions were asked. */
-  #byId: Map<string, Serving> | null = null;
-  readonly #bySite = new Map<string, Serving[]>();
+  #index: Places<Registered> | null = null;
   #scans = 0;
+  /** The owner notes here when it has asked last. */
+  askedSecond = 0;
 
   /** @param listed returns the current instances of the service */
   constructor(listed: () => Iterable<InstanceHeader>) {
     this.#listed = listed;
   }
 
-  hasOtherThan({ id, site = '' }: Occupant, counts: CountsAsTwin = () => true): boolean {
-    if (this.#scans++ < maxScans) return this.#scan(id, site, counts);
-    const own = (this.#byId ?? this.#buildIndex()).get(id);
-    return this.#bySite.get(site)?.some((each) => each !== own && counts(each)) ?? false;
+  hasOtherThan(occupant: Occupant, times = anyTime): boolean {
+    if (this.#scans++ < maxScans) return this.#scan(occupant, times);
+    return hasTwinIn(this.#index ?? this.#buildIndex(), occupant, times);
   }
 
   /** Parses only the addresses that contain the host of the site. */
-  #scan(id: string, site: string, counts: CountsAsTwin): boolean {
+  #scan({ id, site = '' }: Occupant, { fromMs, untilMs = Number.NEGATIVE_INFINITY }: TwinTimes): boolean {
     // A site that was replaced by its hash shows no host, and each address contains the empty text.
     const host = hostOfSite(site) ?? '';
     // Compiling a regular expression for each host would cost many times more than the scan of a small service.
@@ -46,34 +61,23 @@ export class ServingSites {
     for (const instance of this.#listed()) {
       const { registration } = instance;
       if (registration.id === id || registration.mayHaveAddressWith?.(pattern) === false) continue;
-      if (isServing(instance) && counts(instance) && shortSite(siteOfHeader(instance)) === site) return true;
+      const counts = instance.registeredAtMs >= fromMs || instance.registeredAtMs <= untilMs;
+      if (isServing(instance) && counts && shortSite(siteOfHeader(instance)) === site) return true;
     }
     return false;
   }
 
-  #buildIndex(): ReadonlyMap<string, Serving> {
-    this.#byId = new Map();
+  #buildIndex(): Places<Registered> {
+    this.#index = new Places();
     for (const instance of this.#listed())
       if (isServing(instance)) this.set(instance, shortSite(siteOfHeader(instance)));
-    return this.#byId;
+    return this.#index;
   }
 
   /** @param site is `undefined` if the instance does not serve, or has no address */
   set({ registration: { id }, registeredAtMs }: InstanceHeader, site: string | undefined): void {
-    if (!this.#byId) return;
-    const earlier = this.#byId.get(id);
-    if (earlier) this.#remove(earlier);
-    this.#byId.delete(id);
-    if (site === undefined) return;
-    const serving = { site, registeredAtMs };
-    this.#byId.set(id, serving);
-    if (!this.#bySite.get(site)?.push(serving)) this.#bySite.set(site, [serving]);
-  }
-
-  #remove(serving: Serving): void {
-    const atSite = this.#bySite.get(serving.site) ?? [];
-    atSite.splice(atSite.indexOf(serving), 1);
-    if (atSite.length === 0) this.#bySite.delete(serving.site);
+    if (site === undefined) this.#index?.delete(id);
+    else this.#index?.set({ of: { id, site, registeredAtMs } });
   }
 }
 

@@ -63,6 +63,45 @@ test('a retired service with a failed instance has no roster after a snapshot ei
   expect(stateOf(decodeCapture(bytesOf(captureOf(stage.state)))).rosters.of('old')).toEqual([]);
 });
 
+test('a dead id of a retired service passes no vacancy to a drain, so a snapshot keeps the surplus', () => {
+  stage.start('geo/other', { host: 'host-b' });
+  for (const id of ['killed', 'successor']) stage.start(`geo/${id}`, { host: 'host-a' });
+  stage.apply({ type: 'expect', name: 'geo', environment: 'production', count: 0 });
+  stage.drain('geo/other');
+  stage.lapse('geo/killed');
+  for (const { rosters } of [stage.state, throughSnapshot(stage.state)])
+    expect(rosters.of('geo')).toMatchObject([{ serving: 1, usual: 0, surplus: [expect.any(Number)] }]);
+});
+
+test('the latest stop is the next place for a starting instance, also if an earlier stop became vacant later', () => {
+  for (const id of ['early', 'late', 'killed']) stage.start(`geo/${id}`, { host: `host-${id}` });
+  stage.wait(3_600);
+  stage.pass(1_000);
+  stage.start('geo/successor', { host: 'host-killed' });
+  stage.drain('geo/early');
+  for (const id of ['early', 'late']) stage.stop(`geo/${id}`, 'stopped by SIGTERM');
+  stage.lapse('geo/killed');
+  for (const state of [stage.state, throughSnapshot(stage.state)]) {
+    expect(state.rosters.of('geo')[0]?.unclaimed.newest()?.of.id).toBe('late');
+    expect(state.rosters.of('geo')[0]?.unclaimed.size).toBe(2);
+  }
+});
+
+test('a time from a clock that was ahead ends when the clock reaches the start of the service, without any event', () => {
+  const hourMs = 3_600_000;
+  stage.pass(2 * hourMs);
+  for (const id of 'ab') stage.start(`geo/${id}`);
+  stage.pass(3 * hourMs);
+  stage.crash('geo/b');
+  const vacanciesAfter = (stepMs: number) => {
+    stage.wallMs += stepMs;
+    stage.apply({ type: 'advance-clock' });
+    return stage.state.rosters.of('geo')[0]?.vacancies.size;
+  };
+  expect(vacanciesAfter(-4 * hourMs)).toBe(1);
+  expect(vacanciesAfter(hourMs)).toBe(0);
+});
+
 test.each(['changed', 'storing'])(
   'a failed service is still down after a snapshot that an error in %s has hit',
   (method) => {
