@@ -58,7 +58,9 @@ export class MemberReports {
     return id === this.#nodeId || (this.of(id)?.reachable ?? false);
   }
 
-  heard(from: NodeId, report: MemberReport, machine: string): void {
+  heard(from: NodeId, whole: MemberReport, machine: string): void {
+    // The call reports have their own store. Here they would stay long enough to reach V8's old generation.
+    const report = whole.testimonies?.length ? { ...whole, testimonies: [] } : whole;
     const last = this.of(from);
     // A report without a leader from a second machine comes from a copy of the member. It is ignored, so that no client
     // is sent to the copy.
