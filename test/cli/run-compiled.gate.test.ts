@@ -94,3 +94,18 @@ test('keeps no buffer with the source or the cache of a loaded file', async () =
   expect(buffers.map(isKept)).toEqual([false, false, false, false]);
   expect(kept).toBeTypeOf('function');
 });
+
+test('reads no loaded file again when it looks for the late files', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  writeFileSync(join(directory, 'part.cjs'), 'module.exports = () => require("./late.cjs");');
+  writeFileSync(join(directory, 'late.cjs'), '');
+  await run();
+  const read = vi.spyOn(fs, 'readFileSync');
+  syncBuiltinESMExports();
+  vi.runAllTimers();
+  const files = read.mock.calls.map(([file]) => file);
+  read.mockRestore();
+  syncBuiltinESMExports();
+  expect(files).toEqual([join(directory, 'late.cjs')]);
+});
