@@ -19,6 +19,7 @@ async function findSuccess(health: string, release: string, event: string): Prom
 
 test.each([
   ['its agent dies', '40s kill-agent h1 for=10', 50],
+  ['its agent restarts within a second', '41s kill-agent h1 for=1', 42],
   ['its agent hangs', '40s hang-agent h1 for=8', 48],
   ['its host is cut off', '40s cut h1 for=10', 50],
   ['the registry restarts', '40s kill-members 3 for=3', 43],

@@ -7,9 +7,10 @@ import { nodeView } from '../../../shared/consul/node-view.ts';
 import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
+import { isRestart } from '../../../shared/model/drains/drained-instance.ts';
 import { environmentRefusalError, outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../shared/model/nodes/hosted.ts';
-import { isStored } from '../../../shared/model/nodes/hosted-results.ts';
+import { agentResumed, isStored } from '../../../shared/model/nodes/hosted-results.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { ownedBySource } from '../../../shared/model/sources/source-errors.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
@@ -138,6 +139,10 @@ export class ConsulAgent {
           this.#compat.setCheck({ name, id, check, status, output }, options),
         ),
       );
+    // An agent that starts forgets its counts of failures, and begins each TTL again. So the proof of a restart must begin
+    // again too, which it does when any check changes its status.
+    const voidsProof = hosted.is_resumed && ofAgent?.status === 'passing' && isRestart(instance.maintenance);
+    if (voidsProof) await this.#compat.setCheck({ name, id, check: agentCheckId, ...agentResumed }, options);
     // Failures come first, so that the instance never looks healthier than before or after the request. An instance that
     // has failed can also always be drained, and one that has recovered must get no traffic before its drain.
     await write(changed.filter(({ status }) => status === 'critical'));
@@ -150,7 +155,7 @@ export class ConsulAgent {
     await write(changed.filter(({ status }) => status === 'passing'));
     if (maintenance === null && isInMaintenance(instance)) await this.#compat.drain({ name, id }, null, options);
     // The request shows that the agent is alive. This comes last, so that the instance gets no traffic with old results.
-    if (ofAgent?.status !== 'passing')
+    if (voidsProof || ofAgent?.status !== 'passing')
       await this.#compat.setCheck({ name, id, check: agentCheckId, status: 'passing', output: '' }, options);
     return refusal;
   }

@@ -11,7 +11,7 @@ export const maxDrained = 10;
 
 export type Drained = Pick<Instance, 'registration' | 'maintenance'>;
 
-function isRestart(drain: StoredMaintenance | undefined): boolean {
+export function isRestart(drain: StoredMaintenance | undefined): boolean {
   return holdersOf(drain).some((holder) => holder === 'restart' || holder === 'node-restart');
 }
 

@@ -83,6 +83,7 @@ const hostedInstance = z.object(
       )
       .optional(),
     maintenance: z.string({ error: 'must be a reason, or null' }).nullish(),
+    is_resumed: z.boolean({ error: 'must be true or false' }).optional(),
   },
   { error: 'must be a JSON object' },
 );

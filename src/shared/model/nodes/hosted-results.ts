@@ -11,3 +11,6 @@ export const worstFirst = ['critical', 'warning', 'passing'] as const;
 export function isStored({ status, output }: HostedCheckResult, stored: CheckResult | undefined): boolean {
   return stored?.status === status && (stored.output === output || stored.output === asOutput(output));
 }
+
+/** The check `serfHealth` has this result for a moment if the agent restarts while a safe restart has drained the instance. */
+export const agentResumed = { status: 'warning', output: 'The host agent has restarted' } as const;

@@ -59,6 +59,8 @@ export interface HostedInstance {
    * maintenance stays as the members have it. A maintenance of the node's own instance begins for all its services at once.
    */
   readonly maintenance?: string | null | undefined;
+  /** The agent has started since its last write of this service, so the results may be those that it had saved. */
+  readonly is_resumed?: boolean | undefined;
 }
 
 /**
