@@ -11,7 +11,7 @@ import { standsForNodes } from '../replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../replicated/records.ts';
 import { notChecked } from './checks/not-checked.ts';
 import type { Unserved } from './overview.ts';
-import { reachedAmong } from './selector/reach.ts';
+import { reachedAmong } from './selector/report-reach.ts';
 
 interface StateRow {
   /** What people read. `verdictText` adds the environment and the region. */

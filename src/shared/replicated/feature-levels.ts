@@ -16,7 +16,6 @@ export const levelFor = {
   /** An instance can drain, and has a weight. */
   drains: 5,
 
-
   /** The state has tokens with rights. */
   tokens: 7,
 
@@ -144,6 +143,8 @@ export const levelFor = {
   rollbacks: 16,
   /** The proof of a boot counts no time in which the host agent was silent. */
   observedBoots: 16,
+  /** Snapshots store the claims of environments that outlast the instances of a service. */
+  keptClaims: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -5,7 +5,7 @@ import { formatList } from '../../../shared/base/text/formats.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';
 import { outsideEnvironments } from '../../../shared/model/environment-errors.ts';
-import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { parseCallReport } from '../../../shared/model/validation/call-report-request.ts';
 import { coversEnvironment, crossingOf } from '../../../shared/replicated/access/environments.ts';

@@ -6,7 +6,7 @@ import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.t
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { unservedText } from '../../../shared/model/advice/unserved.ts';
 import { consulServiceOf } from '../../../shared/model/consul/updated-service.ts';
-import { reachedAmong } from '../../../shared/model/selector/reach.ts';
+import { reachedAmong } from '../../../shared/model/selector/report-reach.ts';
 import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
 import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';

@@ -7,7 +7,7 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
-import { reachedAmong } from '../../../shared/model/selector/reach.ts';
+import { reachedAmong } from '../../../shared/model/selector/report-reach.ts';
 import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';

@@ -3,7 +3,7 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';

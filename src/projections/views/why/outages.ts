@@ -1,7 +1,7 @@
 import { collecting, mapped } from '../../../shared/base/lazy-list.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
-import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';

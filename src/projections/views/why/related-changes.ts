@@ -2,7 +2,7 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isReached } from '../../../shared/model/selector/reach.ts';
+import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
 import { isFurther } from '../../../shared/replicated/environment-names.ts';

@@ -1,6 +1,6 @@
 import { append } from '../../../shared/base/groups.ts';
 import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isReachable, isReached } from '../../../shared/model/selector/reach.ts';
+import { isReachable, isReached } from '../../../shared/model/selector/report-reach.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
