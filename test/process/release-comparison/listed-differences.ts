@@ -9,4 +9,10 @@ import type { Pattern } from './differences.ts';
 /** The titles of the routes and RPCs that the release lacks. They get no requests. */
 export const addedRoutes: readonly string[] = [];
 
-export const listedDifferences: readonly Pattern[] = [];
+export const listedDifferences: readonly Pattern[] = [
+  {
+    title: /^Consul GET /,
+    path: /(\.Weights|ServiceWeights)\.(Passing|Warning)$/,
+    reason: "The release rounded an operator's weight up to whole hundreds, so a canary got a full share.",
+  },
+];
