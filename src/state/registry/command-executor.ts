@@ -434,7 +434,7 @@ export class CommandExecutor<Reader = unknown> {
     if (datacenter === undefined) {
       this.changes?.note(header);
       this.projection.take(event, header);
-      this.locks.sessions.instanceChanged(instance.registration);
+      this.locks.sessions.instanceChanged(header);
       if (standsForNodes(name) && (type === 'deregistered' || type === 'expired')) this.#nodeRemoved(instance);
     } else this.copies.note(header);
   }

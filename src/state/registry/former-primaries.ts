@@ -26,8 +26,7 @@ export function* findingFormerPrimaries(
   leaseMs: number,
   isColdStart: boolean,
 ): Sliced<ReadonlySet<number>> {
-  // Only an unknown instance has a presumption, so on an ordinary day the expiry of a session needs no search.
-  if (lostLocks.size === 0 || (!isColdStart && catalog.counts().unknown === 0)) return new Set();
+  if (lostLocks.size === 0) return new Set();
   const isDoubted = (instance: InstanceHeader): boolean => {
     const { presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
@@ -37,10 +36,17 @@ export function* findingFormerPrimaries(
     const fromMs = leaseMs - unobservedMs(registration);
     return sessionNodesOf(registration).some((node) => lostLocks.isLostSince(node, instance, fromMs));
   };
+  const services = new Set<string>();
+  let count = 0;
+  // Only an unknown instance has a presumption, so on an ordinary day the expiry of a session needs no search.
+  for (const instance of isColdStart ? catalog.headers() : catalog.possiblyUnknown()) {
+    const { name } = instance.registration;
+    if (!services.has(name) && isDoubted(instance)) services.add(name);
+    if (++count % sliceInstances === 0) yield;
+  }
   const doubted: InstanceHeader[] = [];
   const served = new Set<string>();
-  let count = 0;
-  for (const instance of catalog.byService()) {
+  for (const instance of catalog.byService([...services])) {
     if (isDoubted(instance)) doubted.push(instance);
     else if (isServing(instance)) served.add(groupOf(instance));
     if (++count % sliceInstances === 0) yield;

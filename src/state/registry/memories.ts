@@ -1,3 +1,4 @@
+import { GroupedSets } from '../../shared/replicated/collections/grouped-sets.ts';
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import { nodeInstanceKey } from '../../shared/replicated/consul/node-instance-key.ts';
 import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
@@ -5,6 +6,7 @@ import { capabilitiesAt, firstLevel } from '../../shared/replicated/feature-leve
 import type { CommandResult, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Departure } from './drains/departures.ts';
 import { type RememberedRequest, type RequestLine, RequestPacker } from './request-lines.ts';
+import { RestartTombstones } from './restart-tombstones.ts';
 
 export type { RememberedRequest };
 
@@ -154,9 +156,9 @@ export class Tombstones {
   readonly #tombstones: AgingMap<Tombstone>;
   /** A tombstone with a drain does not age, because only the end of the drain may put the instance back into use. */
   readonly #drained: AgingMap<Tombstone>;
-  /** The tombstones with the drain of a restart, by service and id. */
-  readonly #restarts = new Map<string, Map<string, Tombstone>>();
+  readonly #restarts = new RestartTombstones();
   readonly #departures = new AgingMap(departureMs, maxDepartures, memoryOfDeparture);
+  readonly #departuresByNode = new GroupedSets<Departure>();
 
   constructor(limits: RegistryLimits) {
     this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax, memoryOfTombstone);
@@ -178,14 +180,15 @@ export class Tombstones {
     const { name, id, drain, kept } = tombstone;
     this.clear(name, id);
     (drain || kept ? this.#drained : this.#tombstones).add(keyOf(name, id), tombstone);
-    if (drain) this.#restarts.set(name, (this.#restarts.get(name) ?? new Map<string, Tombstone>()).set(id, tombstone));
+    this.#restarts.change('add', tombstone);
   }
 
   clear(name: string, id: string): void {
     if (this.#tombstones.bytes > 0) this.#tombstones.delete(keyOf(name, id));
-    if (this.#drained.bytes > 0) this.#drained.delete(keyOf(name, id));
-    const restarts = this.#restarts.get(name);
-    if (restarts?.delete(id) && restarts.size === 0) this.#restarts.delete(name);
+    const drained = this.#drained.bytes > 0 ? this.#drained.get(keyOf(name, id)) : undefined;
+    if (!drained) return;
+    this.#drained.delete(keyOf(name, id));
+    this.#restarts.change('delete', drained);
   }
 
   all(): Tombstone[] {
@@ -194,6 +197,12 @@ export class Tombstones {
 
   addDeparture(departure: Departure): void {
     this.#departures.add(String(departure.leaseId), departure);
+    this.#departuresByNode.add(departure.node, departure);
+  }
+
+  /** Returns the recent removals from one node, with the oldest first. */
+  departuresFrom(node: string): Departure[] {
+    return [...this.#departuresByNode.of(node)];
   }
 
   /** Returns the recent removals from all nodes, with the oldest first. */
@@ -201,8 +210,8 @@ export class Tombstones {
     return this.#departures.values();
   }
 
-  drainedOf(service: string): Tombstone[] {
-    return [...(this.#restarts.get(service)?.values() ?? [])];
+  get restarts(): Omit<RestartTombstones, 'change'> {
+    return this.#restarts;
   }
 
   ofNode(node: string): Tombstone | undefined {
@@ -214,9 +223,11 @@ export class Tombstones {
   /** @param onDropped is called for each drain that is lost, because too many tombstones have one */
   forget(leaseMs: number, has = capabilitiesAt(firstLevel), onDropped?: (tombstone: Tombstone) => void): void {
     this.#tombstones.forget(leaseMs, has.tombstoneByteLimits ? maxTombstoneBytes : undefined);
-    this.#departures.forget(leaseMs, has.tombstoneByteLimits ? maxDepartureBytes : undefined);
+    this.#departures.forget(leaseMs, has.tombstoneByteLimits ? maxDepartureBytes : undefined, (departure) =>
+      this.#departuresByNode.delete(departure.node, departure),
+    );
     this.#drained.forget(leaseMs, has.keptDrains ? maxDrainedBytes : undefined, (tombstone) => {
-      this.clear(tombstone.name, tombstone.id);
+      this.#restarts.change('delete', tombstone);
       if (has.keptDrains && (tombstone.drain || tombstone.kept?.settings)) onDropped?.(tombstone);
     });
   }

@@ -6,7 +6,6 @@ import {
   isEnrolledToken,
   type StoredNodeInvitation,
 } from '../../shared/replicated/access/node-invitations.ts';
-import { owningNodeOfSession } from '../../shared/replicated/access/node-limits.ts';
 import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../../shared/replicated/access/tokens.ts';
 import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../../shared/replicated/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
@@ -65,10 +64,7 @@ export class NodeInvitationTable {
 
   /** A silent node counts too, because it may only be rebooting. The copies of a source belong to no node. */
   #ownsAnything(node: string): boolean {
-    for (const service of this.#catalog.allServices()) {
-      for (const instance of service.headers()) if (instance.registration.owningNode === node) return true;
-    }
-    return this.#sessions.all().some((session) => owningNodeOfSession(session) === node);
+    return this.#catalog.owners.has(node) || this.#sessions.owners.has(node);
   }
 
   execute(command: NodeInvitationCommand, wallMs: number): CommandResult {
@@ -133,9 +129,8 @@ export class NodeInvitationTable {
 
   /** A token keeps its name when it moves to another node. The cut leaves room for the number in a long name. */
   #freeTokenName(wanted: string): string {
-    const taken = new Set(this.#tokens.all().map(({ name }) => name));
     let name = wanted;
-    for (let number = 2; taken.has(name); number++) name = `${wanted.slice(0, 58)}-${number}`;
+    for (let number = 2; this.#tokens.named(name); number++) name = `${wanted.slice(0, 58)}-${number}`;
     return name;
   }
 

@@ -307,7 +307,7 @@ export class RegistryState<Reader = unknown> {
 
   /** Returns the tombstones of a service that keep the drain of a restart, with the oldest first. */
   drainedTombstones(service: string): readonly Tombstone[] {
-    return this.#tombstones.drainedOf(service);
+    return [...this.#tombstones.restarts.of(service)];
   }
 
   /** The estimated heap memory of the remembered request results, the tombstones, the departures in the rosters, and the handovers. */

@@ -36,6 +36,10 @@ export class TokenTable {
     return this.#byHash.get(hash);
   }
 
+  named(name: string): StoredToken | undefined {
+    return this.#byName.get(name);
+  }
+
   all(): readonly StoredToken[] {
     return [...this.#byName.values()];
   }
@@ -130,4 +134,4 @@ function visibleTo(rights: Rights): string {
   return JSON.stringify(rights.read_services ? [readGrantOf(rights), rights.node] : further);
 }
 
-export type ReadonlyTokenTable = Pick<TokenTable, 'find' | 'all' | 'changes'>;
+export type ReadonlyTokenTable = Pick<TokenTable, 'find' | 'named' | 'all' | 'changes'>;

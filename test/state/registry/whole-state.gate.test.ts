@@ -25,6 +25,7 @@ const skipped = new Set([
   'BareLeases.changes',
   // These fields only save time. `stateIn` compares the order of the locks.
   'LockDelays.#nextLookMs',
+  'Elections.#nextDeadlineMs',
   'ClaimTable.#sorted',
   // This field is another name for the catalog.
   'SessionTable.#catalog',
@@ -41,6 +42,7 @@ const skipped = new Set([
   'SourceInstances.#catalog',
   'Copies.#revisions',
   // These fields are other names for parts of the executor.
+  'InstanceDrains.related',
   'NodeBoundary.#state',
   'NodeInvitationTable.#sessions',
   'RegistryState.position',
@@ -65,7 +67,12 @@ const skipped = new Set([
   'Elections.#due',
 ]);
 
-const unordered = new Set(['ClaimTable.#queues', 'SessionTable.#byInstance', 'SortedEntries.#keysBySession']);
+const unordered = new Set([
+  'ClaimTable.#queues',
+  'OwningNodes.#counts',
+  'SessionTable.#byInstance',
+  'SortedEntries.#keysBySession',
+]);
 
 function stateIn(state: ProjectedState) {
   const { instances, tombstones, departures, requests, rosters } = captureOf(state);

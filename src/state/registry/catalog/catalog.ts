@@ -41,6 +41,7 @@ import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';
 import { type CatalogParts, ListedService } from './listed-service.ts';
 import { objectCache } from './object-cache.ts';
+import { OwningNodes } from './owning-nodes.ts';
 import { instanceOf, type PackedRegistration, pack } from './packed-registration.ts';
 import { Page, type Selection } from './page.ts';
 import { Postings } from './postings.ts';
@@ -98,6 +99,7 @@ export class Catalog {
   readonly dependents = new Dependents((name) => this.has(name), this.#incomplete);
   readonly checked = new CheckedInstances();
   readonly restarting = new RestartingInstances();
+  readonly owners = new OwningNodes();
   readonly #unhealthy = new Set<ListedService>();
   /** Services whose lists may have to be sorted before they are read. */
   readonly #untidy = new Set<ListedService>();
@@ -161,6 +163,13 @@ export class Catalog {
   /** Works like `all`, and parses nothing. */
   *headers(): Iterable<Row> {
     for (const slot of this.#byLease.slots()) yield this.#rows.at(slot);
+  }
+
+  /** Yields the `unknown` instances by ascending lease id. If the index does not list them, it yields all instances. */
+  *possiblyUnknown(): Iterable<Row> {
+    const leaseIds = this.#byStatus.unknown.members;
+    if (leaseIds) for (const leaseId of leaseIds) yield this.#rows.at(this.#slotOf(leaseId));
+    else yield* this.headers();
   }
 
   /**
@@ -329,6 +338,7 @@ export class Catalog {
     this.#byValue.add(registration.profile, row.leaseId);
     this.checked.add(row);
     this.restarting.add(row);
+    this.owners.change(registration.owningNode, 1);
     this.#registrationBytes += registration.memoryBytes;
   }
 
@@ -367,7 +377,7 @@ export class Catalog {
 
   /** It does nothing, and returns `false`, unless the row is routine and its profile has a group. */
   #addAlike(rows: Rows, at: number, groups: ReadonlyMap<Profile, Alike>): boolean {
-    const { profile, id, memoryBytes, consulKeys } = rows.registrationAt(at);
+    const { profile, id, memoryBytes, consulKeys, owningNode } = rows.registrationAt(at);
     const alike = groups.get(profile);
     const state = rows.stateAt(at);
     if (!alike || consulKeys || !isRoutine(profile, state)) return false;
@@ -378,6 +388,7 @@ export class Catalog {
     const leaseId = rows.leaseIdAt(at);
     this.#byLease.add(leaseId, slot);
     this.#registrationBytes += memoryBytes;
+    this.owners.change(owningNode, 1);
     (state.status === 'up' ? alike.up : alike.unknown).push(leaseId);
     return true;
   }
@@ -424,6 +435,8 @@ export class Catalog {
       this.#untidy.add(service);
       this.#byValue.remove(before.registration.profile, after.leaseId);
       this.#byValue.add(after.registration.profile, after.leaseId);
+      this.owners.change(before.registration.owningNode, -1);
+      this.owners.change(after.registration.owningNode, 1);
       this.#registrationBytes += after.registration.memoryBytes - before.registration.memoryBytes;
     }
     if (before.status === after.status) return;
@@ -456,6 +469,7 @@ export class Catalog {
     service.remove(row, slot);
     this.checked.remove(row);
     this.restarting.remove(row);
+    this.owners.change(registration.owningNode, -1);
     this.#untidy.add(service);
     this.#noteHealth(service);
     if (service.size === 0) {

@@ -1,21 +1,31 @@
+import { GroupedSets } from '../../../shared/replicated/collections/grouped-sets.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 
-/** Indexes the instances whose drain a run holds, so that a registration need not search its whole service for them. */
+/** Indexes the instances whose drain a run holds, so that a command need not search its whole service for them. */
 export class RestartingInstances {
-  readonly #ids = new Map<string, Set<string>>();
+  readonly #byService = new GroupedSets<string>();
+  readonly #byRun = new GroupedSets<string>();
 
-  idsOf(service: string): Iterable<string> {
-    return this.#ids.get(service) ?? [];
+  idsOf(service: string): ReadonlySet<string> {
+    return this.#byService.of(service);
   }
 
-  add({ registration, maintenance }: InstanceHeader): void {
+  idsOfRun(service: string, run: string): ReadonlySet<string> {
+    return this.#byRun.of(`${service} ${run}`);
+  }
+
+  add(instance: InstanceHeader): void {
+    this.#change('add', instance);
+  }
+
+  remove(instance: InstanceHeader): void {
+    this.#change('delete', instance);
+  }
+
+  #change(how: 'add' | 'delete', { registration, maintenance }: InstanceHeader): void {
     if (!maintenance?.run) return;
     const { name, id } = registration;
-    this.#ids.set(name, (this.#ids.get(name) ?? new Set<string>()).add(id));
-  }
-
-  remove({ registration, maintenance }: InstanceHeader): void {
-    const ids = maintenance?.run && this.#ids.get(registration.name);
-    if (ids?.delete(registration.id) && ids.size === 0) this.#ids.delete(registration.name);
+    this.#byService[how](name, id);
+    this.#byRun[how](`${name} ${maintenance.run.id}`, id);
   }
 }

@@ -46,8 +46,13 @@ export class RowGroup {
   }
 
   /** Searches from the newest lease to the oldest, and stops at the first match. */
+  findLast(part: Part, matches: (row: Row) => boolean): Row | undefined {
+    const slot = this.#slots[part].findLast((each) => matches(this.#rows.at(each)));
+    return slot === undefined ? undefined : this.#rows.at(slot);
+  }
+
   some(part: Part, matches: (row: Row) => boolean): boolean {
-    return this.#slots[part].findLastIndex((slot) => matches(this.#rows.at(slot))) >= 0;
+    return this.findLast(part, matches) !== undefined;
   }
 
   /** @param before is absent if the row is new, and `after` is absent if it is removed */

@@ -62,6 +62,16 @@ export function parseDeparture(line: string): Departure {
   return departure;
 }
 
+/** The departures of one service with the same need get the same count. */
+const needOf = ({ metadata, consul_name }: Departure): string =>
+  `${metadata.environment} ${metadata.min_up} ${consul_name}`;
+
+/** Returns one departure for each need, among the departures of a service that are recent enough to refuse a drain. */
+export function findRecentNeeds(departures: readonly Departure[], { leaseMs }: Now): Departure[] {
+  const recent = departures.filter(({ atLeaseMs }) => leaseMs - atLeaseMs < shortFailureMs);
+  return [...new Map(recent.map((each) => [needOf(each), each])).values()];
+}
+
 /**
  * Returns the refusal for a needed instance that has just left a node. It also holds while that instance starts again.
  * @param departures those of one service from the node, with the newest first
@@ -83,7 +93,7 @@ export function shortfallOfDepartures(
   for (const last of departures) {
     const { id, place, metadata } = last;
     if (now.leaseMs - last.atLeaseMs >= shortFailureMs) break;
-    const need = `${metadata.environment} ${metadata.min_up} ${last.consul_name}`;
+    const need = needOf(last);
     if (settled.has(id) || spared.has(need)) continue;
     const own = departures.filter((each) => each.id === id || (place !== undefined && each.place === place));
     for (const each of own) settled.add(each.id);

@@ -2,6 +2,7 @@ import { crossingOf, isWithin } from '../../../shared/replicated/access/environm
 import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { countOf, environmentOf, type Shortfall, type SpelledHeader } from '../../../shared/replicated/drains/guard.ts';
+import { minUpOf } from '../../../shared/replicated/drains/min-up.ts';
 import { isLaterStep } from '../../../shared/replicated/drains/runs.ts';
 import { shortFailureOf } from '../../../shared/replicated/drains/short-failures.ts';
 import type {
@@ -12,14 +13,20 @@ import type {
 } from '../../../shared/replicated/machine.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import type { DrainGuard, Registration } from '../../../shared/replicated/records.ts';
+import {
+  assumedEnvironment,
+  type DrainGuard,
+  type Environment,
+  type Registration,
+} from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import type { ListedService } from '../catalog/listed-service.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
 import type { Row } from '../catalog/rows.ts';
 import { notListed } from '../command-results.ts';
 import { unitAt } from '../legacy/older-drains.ts';
 import { yieldsToNode } from '../yielding-previews.ts';
-import { shortfallOfDepartures } from './departures.ts';
+import { type Departure, findRecentNeeds, shortfallOfDepartures } from './departures.ts';
 import { hasDrainFromNode } from './hosted-drains.ts';
 import type { InstanceDrains, Via } from './instance-drains.ts';
 import type { Restarting } from './related-instances.ts';
@@ -90,10 +97,9 @@ export class Drains {
   /** Returns the result of a restart's command if a run or a successor decides it. */
   #ofRun(command: SetMaintenanceCommand): CommandResult | null {
     const { name, id, run, within } = command;
-    const restarting = this.#stored.related.restartingOf(name);
-    const named = restarting.find((each) => each.id === id);
-    const moved = begins(command) ? undefined : restarting.find(({ settings }) => settings.run?.id === run?.id);
-    const subject = named ?? moved;
+    const { related } = this.#stored;
+    const mayHaveMoved = run !== undefined && !begins(command);
+    const subject = related.findRestarting(name, id) ?? (mayHaveMoved ? related.heldByRun(name, run.id)[0] : undefined);
     if (!subject) {
       const isReplaced = holdersOf(this.#catalog.find(name, id)?.maintenance).includes('successor');
       return isReplaced && begins(command) ? notListed : null;
@@ -103,7 +109,7 @@ export class Drains {
     const held = subject.settings.run;
     if (held && isRival(held, command, this.#position))
       return refusalFor(heldBy(held, subject, this.#instancesOf(name), this.#position));
-    const ids = this.#stored.related.idsOfServer(name, subject.id);
+    const ids = related.idsOfServer(name, subject.id);
     const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject, ids) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
     return this.#writeAll({ ...command, id: subject.id }, ids, reasonFor(command, shortfall));
@@ -141,12 +147,37 @@ export class Drains {
     const service = this.#catalog.service(name);
     if (!service) return true;
     const leaving = ids.flatMap((id) => service.headerOf(id) ?? []);
-    const declared = [...new Set(leaving.map(environmentOf))].map((each) => service.greatestMinimumIn(each));
-    const min_up = Math.max(guard.min_up ?? 0, ...declared);
+    const environments = [...new Set(leaving.map(environmentOf))];
+    const min_up = Math.max(guard.min_up ?? 0, ...environments.map((each) => service.greatestMinimumIn(each)));
     if (min_up === 0) return true;
-    if (!service.isLarge || service.clashingSpellings()) return false;
-    const sample = this.#withSpellings(sampleAround(service, leaving, min_up));
-    return shortfallFor({ ...guard, min_up }, sample, ids, this.#position) === null;
+    const sample = this.#sampleOf(service, ids, environments, min_up);
+    return sample !== undefined && shortfallFor({ ...guard, min_up }, sample, ids, this.#position) === null;
+  }
+
+  /** Works like `#hasEvidentRoom` for an instance that has left a node, which still has the instances with `ids`. */
+  #canEvidentlySpare(guard: DrainGuard, departure: Departure, ids: readonly string[]): boolean {
+    const { name, metadata } = departure;
+    const service = this.#catalog.service(name);
+    const environment = metadata.environment ?? assumedEnvironment;
+    const minimum = Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0, service?.greatestMinimumIn(environment) ?? 0);
+    if (minimum === 0) return true;
+    const sample = service && this.#sampleOf(service, ids, [environment], minimum);
+    if (!sample) return false;
+    // Without an id, the count takes the spelling of the departure, which can only lower the result.
+    const count = countOf({ ...departure, id: '' }, sample, ids, minimum, unitAt(this.#position));
+    return count.counting_total >= count.min_up;
+  }
+
+  /** Returns `undefined` if a sample would save nothing, or if the spellings make it unreliable. */
+  #sampleOf(
+    service: ListedService,
+    ids: readonly string[],
+    environments: readonly Environment[],
+    minimum: number,
+  ): SpelledHeader[] | undefined {
+    if (!service.isLarge || service.clashingSpellings()) return undefined;
+    const leaving = ids.flatMap((id) => service.headerOf(id) ?? []);
+    return this.#withSpellings(sampleAround(service, leaving, environments, minimum));
   }
 
   /** This does not pause, so that no reader sees a node of which only a part drains. */
@@ -161,7 +192,7 @@ export class Drains {
     if (command.draining === false && !command.restart && !command.holder) this.#releasePreviews(command, limits);
     if (!begins(command)) return this.#writeNode(command, instances, new Map());
 
-    const idsByService = groupIds(instances);
+    const idsByService = new Map(Array.from(groupByName(instances), ([name, own]) => [name, own.map(({ id }) => id)]));
     const shortfalls = new Map<string, Shortfall | null>();
     for (const [name, ids] of idsByService) {
       // The node's own instance serves no requests, so it needs no spare.
@@ -225,12 +256,12 @@ export class Drains {
     idsByService: ReadonlyMap<string, readonly string[]>,
   ): Shortfall | null {
     if (needsNoTurn(anyNodeNamed(this.#catalog, command.node)?.maintenance, command)) return null;
-    const departures = this.#stored.departuresFrom(command.node);
-    for (const name of new Set(departures.map((each) => each.name))) {
-      const own = departures.filter((each) => each.name === name);
+    for (const [name, own] of groupByName(this.#stored.departuresFrom(command.node))) {
+      const ids = idsByService.get(name) ?? [];
+      if (findRecentNeeds(own, this.#position).every((each) => this.#canEvidentlySpare(command, each, ids))) continue;
       // A drained preview with the id of an instance that has left must not pass for that instance.
       const listed = this.#instancesOf(name).filter((each) => !yieldsToNode(each.registration, this.#position.has));
-      const shortfall = shortfallOfDepartures(command, own, listed, idsByService.get(name) ?? [], this.#position);
+      const shortfall = shortfallOfDepartures(command, own, listed, ids, this.#position);
       if (shortfall) return shortfall;
     }
     return null;
@@ -253,10 +284,10 @@ export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgen
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
 }
 
-function groupIds(instances: readonly Registration[]): Map<string, string[]> {
-  const idsByService = new Map<string, string[]>();
-  for (const { name, id } of instances) if (!idsByService.get(name)?.push(id)) idsByService.set(name, [id]);
-  return idsByService;
+function groupByName<Item extends { readonly name: string }>(items: readonly Item[]): Map<string, Item[]> {
+  const byName = new Map<string, Item[]>();
+  for (const item of items) if (!byName.get(item.name)?.push(item)) byName.set(item.name, [item]);
+  return byName;
 }
 
 function refuseCrossing(instances: readonly Registration[], limits: Limits): CommandRefusal | null {

@@ -13,6 +13,7 @@ import type {
 import { holdersOf, inService, storedMaintenance } from '../../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
@@ -33,7 +34,7 @@ import {
 import type { ProcessIds } from './process-ids.ts';
 import { RelatedInstances, type Restarting } from './related-instances.ts';
 import { protectedRemainsOf, shortHashOf, withRemains } from './removed-drains.ts';
-import { cancelled, isOfSameServer, needsNewTurn, runAfter } from './runs.ts';
+import { cancelled, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
 /** How a command reaches an instance that it does not name. */
@@ -100,13 +101,13 @@ export class InstanceDrains {
     const ids = this.related.idsOfProcess(former.registration);
     // A newer maintenance holds every id that this one has held. Older levels still review all ids.
     if (this.#host.has.rollbacks && ids.hasNewerThan(former, 'inMaintenance')) return;
-    const sharing = ids.others().filter((each) => isHeldBy(each, 'other-id'));
+    const sharing = ids.otherHeaders().filter((each) => isHeldBy(each, 'other-id'));
     const [first] = sharing;
     if (!first) return;
-    const listed = this.related.idsOfProcess(first.registration);
-    const newest = listed.newestOf([first, ...listed.others('inMaintenance')].filter(isInMaintenance));
+    const listed = this.related.idsOfProcess(instanceOf(first).registration);
+    const newest = listed.newestOf([first, ...listed.otherHeaders('inMaintenance')].filter(isInMaintenance));
     for (const each of sharing)
-      if (!listed.isOlder(each, newest)) this.#store(each, withoutSharedMaintenance(each.maintenance));
+      if (!listed.isOlder(each, newest)) this.#store(instanceOf(each), withoutSharedMaintenance(each.maintenance));
   }
 
   #shareMaintenance(previous: Instance, begins: boolean): CommandResult {
@@ -203,11 +204,7 @@ export class InstanceDrains {
 
   /** Returns the recent removals from a node, with the newest first. */
   departuresFrom(node: string): Departure[] {
-    const name = node.toLowerCase();
-    return this.#tombstones
-      .departures()
-      .filter((each) => each.node === name)
-      .reverse();
+    return this.#tombstones.departuresFrom(node.toLowerCase()).reverse();
   }
 
   /** Returns the refusal of a registration whose id is not listed, and has a drain in another environment. */
@@ -300,8 +297,7 @@ export class InstanceDrains {
   #workersToFollow(registration: Registration, own: Instance['maintenance']): Instance[] {
     const { name } = registration;
     if (!this.related.isWorker(registration)) return [];
-    if (!own?.draining && !this.#catalog.service(name)?.draining && this.related.restartingOf(name).length === 0)
-      return [];
+    if (!own?.draining && !this.#catalog.service(name)?.draining && !this.related.hasAnyRun(name)) return [];
     return this.related
       .workersBeside(registration)
       .filter(({ maintenance }) => !holdersOf(maintenance).includes('successor'));
@@ -321,8 +317,7 @@ export class InstanceDrains {
 
   /** The listed instances of a server keep its run, so the instances that have left need not. */
   #forgetRemoved(name: string, run: StoredRun | undefined): void {
-    for (const each of this.related.restartingOf(name))
-      if (each.removedAtMs !== undefined && isOfSameServer(run, each.settings.run)) this.#retire(each);
+    for (const each of this.related.sharingRun(name, run)) if (each.removedAtMs !== undefined) this.#retire(each);
   }
 
   /** A killed process stays listed as `up` for a while, and must not count beside its successor. */
@@ -348,18 +343,20 @@ export class InstanceDrains {
    */
   #endNamedDrain(removed: Instance, cause: Tombstone['cause'], reason?: string): void {
     const { registration, maintenance } = removed;
-    if (!maintenance?.isNamed) return;
-    const workers = this.related.beside(registration);
-    if (workers.some((each) => each.maintenance?.isNamed)) return;
+    if (!maintenance?.isNamed || this.related.isAnyBeside(registration, 'namedOrRestarting', isNamed)) return;
     const isProcess = this.related.processOf(registration) !== undefined;
     const lasts =
       holdersOf(drainAfterRemoval(maintenance)).includes('operator') ||
-      (cause !== 'deregistered' && !workers.some(({ status }) => status === 'up')) ||
+      (cause !== 'deregistered' && !this.related.isAnyBeside(registration, 'all', ({ status }) => status === 'up')) ||
       (isProcess && readReason(reason)?.kind === 'replaced-by-new-id');
+    if (lasts) {
+      this.#setNamed(this.related.lastSharingWith(removed), true);
+      return;
+    }
     const setAside = new Set(this.related.setAsideBy(removed).map(({ leaseId }) => leaseId));
-    const sharing = workers.filter((each) => isHeldBy(each, 'operator') && !setAside.has(each.leaseId));
-    if (!lasts) for (const each of sharing) this.#store(each, without(each.maintenance, 'operator'));
-    else if (isProcess) this.#setNamed(sharing.at(-1), true);
+    for (const each of this.related.beside(registration))
+      if (isHeldBy(each, 'operator') && !setAside.has(each.leaseId))
+        this.#store(each, without(each.maintenance, 'operator'));
   }
 
   /** No read shows the mark, so this takes no revision. */

@@ -14,7 +14,7 @@ const sharedMaintenanceNote = 'another id of this process is in maintenance';
 export const isHeldBy = ({ maintenance }: InstanceHeader, holder: DrainHolder): boolean =>
   holdersOf(maintenance).includes(holder);
 
-export const isNamed = ({ maintenance }: Instance): boolean => maintenance?.isNamed === true;
+export const isNamed = ({ maintenance }: InstanceHeader): boolean => maintenance?.isNamed === true;
 
 const beginOf = ({ maintenance }: InstanceHeader): number => maintenance?.drainedAtMs ?? 0;
 
@@ -22,7 +22,7 @@ const beginOf = ({ maintenance }: InstanceHeader): number => maintenance?.draine
  * Returns whether an earlier id has an operator's drain of its own, which outlasts that of `named`. A copy of a drain is never older
  * than that drain.
  */
-export function hasOwnDrain(instance: Instance, named: Instance): boolean {
+export function hasOwnDrain(instance: InstanceHeader, named: Instance): boolean {
   if (!isHeldBy(instance, 'operator') || isHeldBy(instance, 'restart')) return false;
   return !isHeldBy(named, 'operator') || beginOf(instance) < beginOf(named);
 }

@@ -55,8 +55,21 @@ export class ProcessIds {
 
   /** Returns the ids in the order of their leases, without the id of `own`. */
   others(part: Part = 'all'): Instance[] {
-    const rows = this.group?.list(part) ?? [];
-    return rows.filter((each) => each.registration.id !== this.#ownId && !isReplaced(each)).map(instanceOf);
+    return this.otherHeaders(part).map(instanceOf);
+  }
+
+  /** Works like `others`, and parses nothing. */
+  otherHeaders(part: Part = 'all'): InstanceHeader[] {
+    return (this.group?.list(part) ?? []).filter((each) => this.#isOther(each));
+  }
+
+  /** Works like `others(part).findLast(matches)`, but parses nothing, and stops at the first match. */
+  lastOther(part: Part, matches: (other: InstanceHeader) => boolean): InstanceHeader | undefined {
+    return this.group?.findLast(part, (each) => this.#isOther(each) && matches(each));
+  }
+
+  #isOther(instance: InstanceHeader): boolean {
+    return instance.registration.id !== this.#ownId && !isReplaced(instance);
   }
 
   hasNewerThan(instance: InstanceHeader, part: Part = 'all', matches?: (newer: InstanceHeader) => boolean): boolean {
@@ -65,8 +78,8 @@ export class ProcessIds {
     return this.group?.some(part, isWanted) ?? false;
   }
 
-  newestOf(instances: readonly Instance[]): Instance | undefined {
-    let newest: Instance | undefined;
+  newestOf(instances: readonly InstanceHeader[]): InstanceHeader | undefined {
+    let newest: InstanceHeader | undefined;
     for (const each of instances) if (!newest || this.isOlder(newest, each)) newest = each;
     return newest;
   }

@@ -2,15 +2,18 @@
 
 import { hasPeerAtAddress } from '../../../shared/replicated/drains/addresses.ts';
 import { processOf } from '../../../shared/replicated/drains/processes.ts';
+import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
 import { serverOf } from '../../../shared/replicated/drains/servers.ts';
-import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Instance, Tombstone } from '../../../shared/replicated/machine.ts';
 import type { StoredMaintenance } from '../../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { instanceOf } from '../catalog/packed-registration.ts';
-import type { RowGroup } from '../catalog/sites.ts';
+import type { Row } from '../catalog/rows.ts';
+import type { Part, RowGroup } from '../catalog/sites.ts';
 import type { Tombstones } from '../memories.ts';
-import { hasOwnDrain, resumesMaintenance } from './process-drains.ts';
+import { hasOwnDrain, isHeldBy, resumesMaintenance } from './process-drains.ts';
 import { ProcessIds } from './process-ids.ts';
 import { siteHashOf } from './removed-drains.ts';
 import { isOfSameServer } from './runs.ts';
@@ -20,7 +23,6 @@ import type { Now } from './turns.ts';
 export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata'> {
   readonly leaseId: number;
   readonly settings: StoredMaintenance;
-  readonly place?: string | undefined;
   /** This time of the leader's wall clock is absent while the instance is listed. */
   readonly removedAtMs?: number;
 }
@@ -56,6 +58,13 @@ export class RelatedInstances {
     return [...this.workersBeside(own), ...this.idsOfProcess(own).others()];
   }
 
+  /** Works like `beside(own).some(matches)` for a part of the instances, but stops at the first match. */
+  isAnyBeside(own: Registration, part: Part, matches: (other: InstanceHeader) => boolean): boolean {
+    const isWanted = (each: Row): boolean =>
+      each.registration.id !== own.id && matches(each) && this.isWorker(each.registration.unpack());
+    return this.#workersOf(own)?.some(part, isWanted) ?? this.idsOfProcess(own).lastOther(part, matches) !== undefined;
+  }
+
   /** Returns the listed workers of the same server, without the id of `own`. */
   workersBeside(own: Registration): Instance[] {
     return (this.#workersOf(own)?.list('all') ?? [])
@@ -89,9 +98,7 @@ export class RelatedInstances {
     const listed = this.#catalog.find(name, id);
     if (listed && this.processOf(listed.registration) && resumesMaintenance(listed)) return [id];
     const run = listed ? listed.maintenance?.run : this.#tombstones.find(name, id)?.drain?.settings.run;
-    const ofRun = run?.server
-      ? this.restartingOf(name).filter(({ settings }) => isOfSameServer(run, settings.run))
-      : [];
+    const ofRun = this.sharingRun(name, run);
     const workers = listed ? this.beside(listed.registration).map(({ registration }) => registration) : [];
     const leads = (each: string): number => Number(this.#catalog.headerOf(name, each)?.leaderToken !== undefined);
     return [...new Set([id, ...[...workers, ...ofRun].map((each) => each.id)])].sort((a, b) => leads(a) - leads(b));
@@ -128,42 +135,69 @@ export class RelatedInstances {
     return others.filter((each) => ids.isOlder(each, newest) && hasOwnDrain(each, named));
   }
 
-  /** Returns the instances of a service whose drain a run holds, with the newest first. */
-  restartingOf(name: string): Restarting[] {
-    const found: Restarting[] = [];
-    for (const id of this.#catalog.restarting.idsOf(name)) {
-      const instance = this.#catalog.find(name, id);
-      if (!instance?.maintenance) continue;
+  /** Returns the id with the newest lease among those that have an operator's drain and are not in `setAsideBy(named)`. */
+  lastSharingWith(named: Instance): Instance | undefined {
+    const ids = this.idsOfProcess(named.registration);
+    const isSetAside = (each: InstanceHeader): boolean =>
+      hasOwnDrain(each, named) && (ids.isOlder(each, named) || ids.hasNewerThan(each));
+    const last = ids.lastOther('all', (each) => isHeldBy(each, 'operator') && !isSetAside(each));
+    return last && instanceOf(last);
+  }
+
+  /** Whether a run holds the drain of any listed or removed instance of a service. */
+  hasAnyRun(name: string): boolean {
+    return this.#catalog.restarting.idsOf(name).size > 0 || this.#tombstones.restarts.hasAnyRun(name);
+  }
+
+  /** Returns the listed or removed instance with this id, if a run holds its drain. */
+  findRestarting(name: string, id: string): Restarting | undefined {
+    const instance = this.#catalog.find(name, id);
+    if (instance?.maintenance?.run) {
       const { registration, leaseId, maintenance: settings } = instance;
-      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: siteHashOf(registration) });
+      return { name, id, metadata: registration.metadata, leaseId, settings };
     }
-    for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
-      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
-    return found.sort((a, b) => b.leaseId - a.leaseId);
+    const tombstone = this.#tombstones.find(name, id);
+    if (!tombstone?.drain?.settings.run) return undefined;
+    const { metadata, settings } = tombstone.drain;
+    return { name, id, metadata, leaseId: tombstone.leaseId, settings, removedAtMs: tombstone.atWallMs };
+  }
+
+  /** Returns the instances of a service whose drain this run holds, with the newest first. */
+  heldByRun(name: string, run: string): Restarting[] {
+    return this.#newestFirst(
+      name,
+      this.#catalog.restarting.idsOfRun(name, run),
+      this.#tombstones.restarts.ofRun(name, run),
+    );
+  }
+
+  restartingOf(name: string): Restarting[] {
+    return this.#newestFirst(name, this.#catalog.restarting.idsOf(name), this.#tombstones.restarts.of(name));
+  }
+
+  /** Returns the listed and removed workers of a server, or ids of a process, that share a run, with the newest first. */
+  sharingRun(name: string, run: StoredRun | undefined): Restarting[] {
+    if (run?.server === undefined) return [];
+    return this.heldByRun(name, run.id).filter(({ settings }) => isOfSameServer(run, settings.run));
   }
 
   /** Returns the instance, or the workers of the server, whose restart a registration at this address continues. */
   restartingAt(registration: Registration): Restarting[] {
-    const place = this.#placeWithRestart(registration);
-    const restarting = place ? this.restartingOf(registration.name) : [];
-    const newest = restarting.find((each) => each.place === place && !each.settings.run?.sharesAddress);
+    const { name } = registration;
+    const place = this.hasAnyRun(name) ? siteHashOf(registration) : undefined;
+    if (place === undefined) return [];
+    const rows = [...this.#groupsAt(registration)].flatMap((group) => group.list('namedOrRestarting'));
+    const listed = rows.map((row) => row.registration.id);
+    const atPlace = this.#newestFirst(name, listed, this.#tombstones.restarts.at(name, place));
+    const newest = atPlace.find(({ settings }) => !settings.run?.sharesAddress);
     if (!newest) return [];
-    const all = [
-      newest,
-      ...restarting.filter((each) => each !== newest && isOfSameServer(newest.settings.run, each.settings.run)),
-    ];
+    const all = [newest, ...this.sharingRun(name, newest.settings.run).filter(({ id }) => id !== newest.id)];
     return all.some(({ settings }) => settings.run?.sharesAddress) ? [] : all;
   }
 
-  /** Returns the hash of a registration's site, unless it is certain that no run holds a drain there. */
-  #placeWithRestart(registration: Registration): string | undefined {
-    const removed = this.#tombstones.drainedOf(registration.name);
-    const [listed] = this.#catalog.restarting.idsOf(registration.name);
-    if (listed === undefined && removed.length === 0) return undefined;
-    const place = siteHashOf(registration);
-    if (removed.some(({ drain }) => drain?.place === place)) return place;
-    for (const group of this.#groupsAt(registration)) if (group.countOf('namedOrRestarting') > 0) return place;
-    return undefined;
+  #newestFirst(name: string, listed: Iterable<string>, removed: Iterable<Tombstone>): Restarting[] {
+    const ids = [...listed, ...Array.from(removed, ({ id }) => id)];
+    return ids.flatMap((id) => this.findRestarting(name, id) ?? []).sort((a, b) => b.leaseId - a.leaseId);
   }
 }
 

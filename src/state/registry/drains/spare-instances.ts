@@ -2,14 +2,20 @@
 
 import { environmentOf, whyNotCounted } from '../../../shared/replicated/drains/guard.ts';
 import { locatedOf } from '../../../shared/replicated/drains/servers.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../catalog/listed-service.ts';
 import type { Row } from '../catalog/rows.ts';
 
 /**
- * Returns the rows at the sites of `leaving`, and those at `minimum` further sites in each of their environments. Whether an
+ * Returns the rows at the sites of `leaving`, and those at `minimum` further sites in each of the environments. Whether an
  * instance counts depends only on its own site, so the whole service has at least as many counting instances as this sample.
  */
-export function sampleAround(service: ListedService, leaving: readonly Row[], minimum: number): Row[] {
+export function sampleAround(
+  service: ListedService,
+  leaving: readonly Row[],
+  environments: readonly Environment[],
+  minimum: number,
+): Row[] {
   const sites = service.sites();
   const sample = new Map<number, Row>();
   const takeSiteOf = (row: Row): void => {
@@ -19,7 +25,7 @@ export function sampleAround(service: ListedService, leaving: readonly Row[], mi
       for (const each of group.list('all')) sample.set(each.leaseId, each);
   };
   for (const row of leaving) takeSiteOf(row);
-  const missing = new Map(leaving.map((row) => [environmentOf(row), minimum]));
+  const missing = new Map(environments.map((environment) => [environment, minimum]));
   for (const row of service.headers()) {
     if (missing.size === 0) break;
     const environment = environmentOf(row);

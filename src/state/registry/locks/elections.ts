@@ -14,6 +14,7 @@ import type { CommandResult, Instance, ResignCommand } from '../../../shared/rep
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ChangeType, Environment, Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { EligibleLeases } from './eligible-leases.ts';
 import { VacancyMap } from './vacancy-map.ts';
 
 type Loss = LeaderLoss | 'restored';
@@ -72,7 +73,7 @@ export interface LeaderVacancy {
 /** The candidates of one service that elect a leader together. */
 interface Group {
   /** The lease ids of the candidates that are `up` and not draining. */
-  readonly eligible: Set<number>;
+  readonly eligible: EligibleLeases;
   leaderLeaseId: number | null;
 }
 
@@ -94,7 +95,7 @@ export class Elections {
   readonly #vacancies = new VacancyMap();
   /** The keys of the groups that have an eligible candidate, but neither a leader nor a handover. */
   readonly #due = new Set<string>();
-  /** The earliest end of a handover on the lease clock. It is infinite if no handover is in progress. */
+  /** No handover runs out before this time on the lease clock. A confirmed handover leaves it as it is. */
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(catalog: Catalog, host: ElectionHost) {
@@ -234,7 +235,8 @@ export class Elections {
     }
     for (const each of [key, oldKey])
       for (const table of [this.#groups, this.#vacancies, this.#due]) table.delete(each);
-    const eligible = new Set(groups.flatMap((group) => [...group.eligible]));
+    const eligible = new EligibleLeases();
+    for (const leaseId of groups.flatMap((group) => group.eligible.ascending)) eligible.add(leaseId);
     this.#groups.set(key, { eligible, leaderLeaseId: leader?.leaseId ?? null });
     // Each group had either a leader or a vacancy, so at most one vacancy is left over.
     const own = leader ? undefined : vacancies.shift();
@@ -308,7 +310,7 @@ export class Elections {
     const isEligible = registration.candidate === true && status === 'up' && !maintenance?.draining;
     if (!isEligible && leaderToken === undefined) return;
     const key = this.#keyOf(instance);
-    const group = this.#groups.get(key) ?? { eligible: new Set(), leaderLeaseId: null };
+    const group = this.#groups.get(key) ?? { eligible: new EligibleLeases(), leaderLeaseId: null };
     this.#groups.set(key, group);
     if (isEligible) group.eligible.add(leaseId);
     if (leaderToken !== undefined) group.leaderLeaseId = leaseId;
@@ -322,7 +324,7 @@ export class Elections {
   #review(key: string): void {
     const group = this.#groups.get(key);
     const isOpen = (group?.leaderLeaseId ?? null) === null;
-    const hasCandidates = group !== undefined && group.eligible.size > 0;
+    const hasCandidates = group !== undefined && group.eligible.ascending.length > 0;
     const isHandingOver = this.#vacancies.get(key)?.handover !== undefined;
     if (isOpen && hasCandidates && !isHandingOver && !this.#hasLeftOver(key)) this.#due.add(key);
     else this.#due.delete(key);
@@ -340,10 +342,8 @@ export class Elections {
   #elect(key: string): void {
     const group = this.#groups.get(key);
     const { cause = writeReason({ kind: 'no-earlier-leader' }), resignedLeaseId } = this.#vacancies.get(key) ?? {};
-    let oldest = Number.POSITIVE_INFINITY;
-    for (const leaseId of group?.eligible ?? []) {
-      if (leaseId < oldest && (leaseId !== resignedLeaseId || group?.eligible.size === 1)) oldest = leaseId;
-    }
+    const [first = 0, second = first] = group?.eligible.ascending ?? [];
+    const oldest = first === resignedLeaseId ? second : first;
     const candidate = this.#catalog.byLease(oldest);
     if (!group || !candidate) throw new Error(`The election of '${key}' has no candidate.`);
     group.leaderLeaseId = oldest;
@@ -388,9 +388,7 @@ export class Elections {
 
   #endHandover(key: string): void {
     const vacancy = this.#vacancies.get(key);
-    if (!vacancy?.handover) return;
-    this.#dropHandover(key, vacancy);
-    if (vacancy.handover.untilLeaseMs === this.#nextDeadlineMs) this.#findNextDeadline();
+    if (vacancy?.handover) this.#dropHandover(key, vacancy);
   }
 
   #dropHandover(key: string, vacancy: LeaderVacancy): void {

@@ -6,8 +6,9 @@
  */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
-import type { NodeLimited } from '../../../shared/replicated/access/node-limits.ts';
+import { type NodeLimited, owningNodeOfSession } from '../../../shared/replicated/access/node-limits.ts';
 import { isUnchecked } from '../../../shared/replicated/conditions.ts';
+import type { EventHeader } from '../../../shared/replicated/instance-header.ts';
 import {
   maxLockDelayMs,
   maxSessions,
@@ -19,6 +20,7 @@ import {
 import type { CreateSessionCommand, SessionResult } from '../../../shared/replicated/locks/lease-commands.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { OwningNodes } from '../catalog/owning-nodes.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
@@ -27,10 +29,20 @@ import { SessionReserves } from './session-reserves.ts';
 
 const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
+/** Whether an event certainly ends no session, because the instance keeps its checks, and each changed check works. */
+function keepsSessions({ type, instance, previous }: EventHeader): boolean {
+  if (type === 'deregistered' || type === 'expired') return false;
+  if (previous?.leaseId !== instance.leaseId || previous.registration !== instance.registration) return false;
+  return (instance.checks ?? []).every(
+    (state, at) => state === previous.checks?.[at] || state.status === 'passing' || state.status === 'warning',
+  );
+}
+
 /** Consul's sessions. They take their indexes from the key store, as they share one counter with the keys in Consul. */
 export class SessionTable {
   readonly lostLocks = new LostLocks();
   readonly reserves = new SessionReserves();
+  readonly owners = new OwningNodes();
   readonly #leases: BareLeases;
   readonly #counters: Counters;
   readonly #keys: KeyStore;
@@ -40,6 +52,8 @@ export class SessionTable {
   readonly #byInstance = new Map<string, Set<string>>();
   /** The instances in `#byInstance` that the current entry has changed. */
   readonly #changed = new Set<string>();
+  /** Whether one of those changes can end a session. */
+  #mayEndAny = false;
   #bytes = 0;
   /** The index of the last creation or end of a session, or 0 if there has been none. */
   lastIndex = 0;
@@ -114,6 +128,7 @@ export class SessionTable {
     this.#leaseIds.set(session.id, leaseId);
     this.#bytes += memoryOfSession(session);
     this.reserves.count(session, 1);
+    this.owners.change(owningNodeOfSession(session), 1);
     for (const text of session.checks.map(textOfInstance))
       this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
   }
@@ -125,6 +140,7 @@ export class SessionTable {
     this.#leaseIds.delete(id);
     this.#bytes -= memoryOfSession(session);
     this.reserves.count(session, -1);
+    this.owners.change(owningNodeOfSession(session), -1);
     for (const text of session.checks.map(textOfInstance)) {
       const ids = this.#byInstance.get(text);
       if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
@@ -141,10 +157,11 @@ export class SessionTable {
   }
 
   /** Notes that an instance has changed or was removed. `settling` must follow in the same entry. */
-  instanceChanged(instance: InstanceKey): void {
+  instanceChanged(event: EventHeader): void {
     if (this.#byInstance.size === 0) return;
-    const text = textOfInstance(instance);
+    const text = textOfInstance(event.instance.registration);
     if (this.#byInstance.has(text)) this.#changed.add(text);
+    this.#mayEndAny ||= this.#changed.has(text) && !keepsSessions(event);
   }
 
   get isSettled(): boolean {
@@ -155,7 +172,7 @@ export class SessionTable {
   *settling(): Sliced<void> {
     // The checks of a possible former primary count as never checked, but that doubt must not take a lock from anybody.
     const needsResult = !this.#counters.has.lostLocks;
-    for (const text of this.#changed) {
+    for (const text of this.#mayEndAny ? this.#changed : []) {
       for (const id of this.#byInstance.get(text) ?? []) {
         const lease = this.find(id);
         if (lease?.session.checks.some((check) => this.#problemOf(check, needsResult))) yield* this.ending(lease);
@@ -163,6 +180,7 @@ export class SessionTable {
       }
     }
     this.#changed.clear();
+    this.#mayEndAny = false;
   }
 
   #problemOf({ name, id, check }: SessionCheck, needsResult: boolean): 'missing-check' | 'critical-check' | null {
@@ -187,5 +205,6 @@ export type ReadonlySessionTable = Pick<
   'used' | 'usedOfQuota' | 'index' | 'find' | 'all' | 'holdsLock'
 > & {
   readonly lostLocks: Omit<LostLocks, 'add'>;
+  readonly owners: Pick<OwningNodes, 'has'>;
   readonly reserves: Pick<SessionReserves, 'forKeysOf'>;
 };
