@@ -77,7 +77,7 @@ export class LocalTokens implements TokenService {
   async update(name: string, update: TokenUpdate, actor: string): Promise<TokenRecord> {
     await this.catchUp();
     for (let attempt = 1; ; attempt++) {
-      const listed = this.#context.state.tokens.all().find((token) => token.name === name);
+      const listed = this.#context.state.tokens.named(name);
       if (!listed) throw missingToken(name);
       const { hash, updates = 0 } = listed;
       const rights = rightsAfter(listed, update);

@@ -188,7 +188,7 @@ export class NodeBoundary {
   /** A command with a run can reach the instance that has this run, whichever id the command names. */
   #ofRun({ name, run }: SetMaintenanceCommand, limit: NodeLimit): NodeCrossing | null {
     if (!run) return null;
-    const held = this.#state.drains.related.restartingOf(name).filter(({ settings }) => settings.run?.id === run.id);
+    const held = this.#state.drains.related.heldByRun(name, run.id);
     return firstOf(held, (instance) => this.#ofInstance(instance, limit));
   }
 

@@ -171,10 +171,6 @@ export class RelatedInstances {
     );
   }
 
-  restartingOf(name: string): Restarting[] {
-    return this.#newestFirst(name, this.#catalog.restarting.idsOf(name), this.#tombstones.restarts.of(name));
-  }
-
   /** Returns the listed and removed workers of a server, or ids of a process, that share a run, with the newest first. */
   sharingRun(name: string, run: StoredRun | undefined): Restarting[] {
     if (run?.server === undefined) return [];
