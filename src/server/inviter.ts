@@ -27,7 +27,7 @@ const joinRequest = z.object({
   nodeId: nodeName.optional(),
   /** The address at which the other members reach the new member. */
   address: z.string().refine(isHostAndPort),
-  /** Whether the new member chooses another port if the inherited DNS port is taken. Earlier releases do not. */
+  /** A new member always sets this, because an inviter of 0.8.0 passes on its DNS port only then. */
   canMoveDns: z.boolean().optional(),
 });
 
@@ -45,7 +45,7 @@ export interface Admission {
   readonly authTokens: readonly string[] | null;
   /** Further options of `serve`, by name. */
   readonly options: NamedOptions;
-  /** Earlier releases omit this field, and some of the inherited options. */
+  /** Without this field, a new member warns that it may lack options of its cluster. */
   readonly hasAllOptions?: true;
   /** The REST port of the inviter. A new member on the same machine derives its DNS port from it. */
   readonly restPort?: number;
@@ -176,7 +176,7 @@ export class Inviter {
   }
 
   #admit(request: JoinRequest, reserved: string, { replaces, role }: InvitationRequest): Admission {
-    const { nodeId: chosen, address, canMoveDns } = request;
+    const { nodeId: chosen, address } = request;
     const options = this.#options;
     // Another member can have given the reserved name away.
     const nodeId = chosen ?? (this.#isUsed(reserved) ? this.#nextName() : reserved);
@@ -192,9 +192,6 @@ export class Inviter {
       throw new Error(`${address} is the address of ${owner}. Use "member replace ${owner}", or another --peer-port.`);
     this.#given.add(nodeId);
     this.#logger.info({ peer: nodeId, address }, 'a new member used its invitation and got the cluster secret');
-    const inherited = { ...inheritedOptionsOf(options) };
-    // A member of an earlier release would fail to start on a machine where the DNS port is taken.
-    if (!canMoveDns && members.some(([, other]) => isSameHost(other, address))) delete inherited['dns-port'];
     return {
       nodeId,
       inviter: options.nodeId,
@@ -202,16 +199,11 @@ export class Inviter {
       isPublic: !isLoopback(options.host),
       clusterSecrets: options.clusterSecrets ?? [],
       authTokens: options.authTokens,
-      options: { ...inherited, ...(replaces && { replaces }), ...(role && { role }) },
+      options: { ...inheritedOptionsOf(options), ...(replaces && { replaces }), ...(role && { role }) },
       hasAllOptions: true,
       restPort: options.restPort,
     };
   }
-}
-
-function isSameHost(address: string, other: string): boolean {
-  const [host, otherHost] = [parseAddress(address).host, parseAddress(other).host];
-  return host === otherHost || (isLoopback(host) && isLoopback(otherHost));
 }
 
 /**

@@ -48,10 +48,6 @@ test.each([
   expect((await admission({ joined }))?.peers).toEqual({ b, c: 'stored-c.test:8503' });
 });
 
-test.each([
-  [{}, 8600],
-  [{ address: 'b.test:8513', canMoveDns: true }, 8600],
-  [{ address: 'b.test:8513' }, undefined],
-])('passes on the DNS port, except to an earlier release on the machine of a member (%j)', async (request, port) => {
-  expect((await admission({}, undefined, request))?.options['dns-port']).toBe(port);
+test('passes on the DNS port, also to a new member on the machine of a member', async () => {
+  expect((await admission({}, undefined, { address: 'b.test:8513' }))?.options['dns-port']).toBe(8600);
 });

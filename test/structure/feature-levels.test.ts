@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { lowestRunningLevel } from '../../src/member/context/running-level.ts';
 import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
 import { filesBelow, read } from './imports.ts';
 
@@ -48,11 +49,43 @@ test.each([
   expect(comparison.test(code)).toBe(expected);
 });
 
+/** These files outside the state machine replay old logs, or read the data of a cluster that is not raised yet. */
+const readOldData = [
+  'member/start-up.ts',
+  'projections/history/history.ts',
+  'projections/roster/projected-state.ts',
+  'projections/views/overview-maker.ts',
+];
+
+const isOfStateMachine = (file: string): boolean => /^(state|shared\/replicated)\//.test(file);
+
+const asksFor = (code: string, name: string): boolean =>
+  new RegExp(
+    String.raw`(\bhas|levelFor|capabilitiesAt\(.*\))\.${name}\b|\{[^{}]*\b${name}\b[^{}]*\} = [\w.#]*\bhas\b`,
+  ).test(code);
+
+test('outside the state machine, only the readers of old data ask for a capability that every running cluster has', () => {
+  const granted = Object.entries(levelFor).flatMap(([name, level]) => (level <= lowestRunningLevel ? name : []));
+  const asking = modules.filter((file) => {
+    const code = isOfStateMachine(file) ? '' : readCode(file);
+    return /has\b|levelFor|capabilitiesAt/.test(code) && granted.some((name) => asksFor(code, name));
+  });
+  expect(asking.toSorted()).toEqual(readOldData);
+});
+
+test.each([
+  ['if (position.has.keys) return;', true],
+  ['return capabilitiesAt(cluster.level).keys;', true],
+  ['const { audit, keys } = state.position.has;', true],
+  ['const { keys } = this.#context.state;', false],
+])('the check finds a question for a capability in %j: %s', (code, expected) => {
+  expect(asksFor(code, 'keys')).toBe(expected);
+});
+
 test('each capability has a sentence in the table, and code that asks for it', () => {
   const table = read('src/shared/replicated/feature-levels.ts');
   const code = modules.map(readCode).join('\n');
   const names = Object.keys(levelFor);
   expect(names.filter((name) => !table.includes(`. */\n  ${name}: `))).toEqual([]);
-  const isAsked = (name: string) => new RegExp(String.raw`(\bhas|levelFor|capabilitiesAt\(.*\))\.${name}\b`).test(code);
-  expect(names.filter((name) => !isAsked(name))).toEqual([]);
+  expect(names.filter((name) => !asksFor(code, name))).toEqual([]);
 });

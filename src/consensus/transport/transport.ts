@@ -113,9 +113,9 @@ export interface MemberReport {
    * histories.
    */
   readonly fingerprint: number;
-  /** The rosters at `appliedIndex`. Earlier releases omit them. */
+  /** The rosters at `appliedIndex`. */
   readonly rosters?: { readonly digest: number; readonly bytes: number } | null | undefined;
-  /** Whether a majority of the voters has the same rosters as the sender. Earlier releases omit it. */
+  /** Whether a majority of the voters has the same rosters as the sender. */
   readonly hasMajorityRosters?: boolean | undefined;
   readonly version: string;
   readonly uptimeSeconds: number;
@@ -157,10 +157,7 @@ export interface MemberReport {
   readonly dataFindings: readonly ReportedFinding[];
   /** Problems with clients that the sender rejects. */
   readonly clientFindings: readonly ReportedFinding[];
-  /**
-   * `dataAdvice` and `clientAdvice` repeat the two lists of findings as text, for earlier releases that know only text.
-   */
-  readonly dataAdvice: string;
+  /** The text of `clientFindings`. Members of 0.8.0 ignore those findings if this text is empty. */
   readonly clientAdvice: string;
   /** The member that leaves the cluster when the sender gets its vote; empty for none. */
   readonly replaces: string;
@@ -242,7 +239,7 @@ export interface Introduction {
   readonly appliedIndex: number;
   /** The sender knows a leader of its cluster, so a majority of the members works. */
   readonly led?: boolean | undefined;
-  /** The highest feature level that the sender supports. The first leader needs it before members send reports. */
+  /** The highest feature level that the sender supports. A peer that omits it is too old to take part. */
   readonly featureLevel?: number | undefined;
 }
 
@@ -270,7 +267,7 @@ export interface HistoryRequest {
 
 export interface HistoryPageMessage {
   readonly type: 'history-page';
-  /** The events of the page, in the format of `encodeEvents`. */
+  /** The events of the page, in the format of `event-page.ts`. */
   readonly data: Uint8Array;
 }
 

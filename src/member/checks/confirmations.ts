@@ -13,7 +13,7 @@ export interface CheckPlace {
 /** The time that a question and its response may take in addition to the probe, including their wait for the next tick. */
 const travelMs = 2_000;
 
-/** The status in a response without a result. It is not `unknown`, because earlier releases would store that status at once. */
+/** The status in a response without a result. It is part of the protocol between members. */
 const noStatus = '';
 
 /**

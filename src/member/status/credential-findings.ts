@@ -5,8 +5,8 @@ import type { FindingCode } from '../../shared/model/advice/sentences.ts';
 import type { HeardReport } from './member-reports.ts';
 
 /**
- * A member reports the problems of its certificate and of its JWT issuers among its `dataFindings`, so that members of
- * earlier releases show them too. Unlike problems with data, they never explain why a member has stopped.
+ * A member reports the problems of its certificate and of its JWT issuers among its `dataFindings`. Unlike
+ * problems with data, they never explain why a member has stopped.
  */
 
 export const certificateCodes: readonly FindingCode[] = ['certificate-expired', 'certificate-expiring'];

@@ -366,8 +366,8 @@ export function diagnoseClients(
 function rejectedClients({ self, raft, reports }: Situation): readonly Finding[] {
   for (const id of [self, ...memberIds(raft.membership)]) {
     const { reachable, report } = reports.get(id) ?? {};
-    if (!reachable || !report?.clientAdvice) continue;
-    return report.clientFindings.filter((each) => !isXdsOmission(each));
+    const rejections = report?.clientFindings.filter((each) => !isXdsOmission(each)) ?? [];
+    if (reachable && rejections.length > 0) return rejections;
   }
   return [];
 }

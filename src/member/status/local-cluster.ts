@@ -250,8 +250,7 @@ export class LocalCluster implements ClusterService, Reports {
         this.#recent(restartsAtMs).length > usualRestarts ? id : [],
       ),
       dataFindings,
-      dataAdvice: adviceOf(dataFindings) ?? '',
-      // The advice lacks the omissions, because members of earlier releases would show them in place of real problems.
+      // The advice lacks the omissions, because they would make members of 0.8.0 overlook the problems of others.
       clientFindings: [...clientFindings, ...this.#parts.local.subscribers.omissions.findings],
       clientAdvice: adviceOf(clientFindings) ?? '',
       replaces: settings.replaces ?? '',

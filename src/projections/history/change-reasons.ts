@@ -18,7 +18,7 @@ export function reasonOf(event: RegistryEvent, withOutput = true): string | unde
   if (!previous || type === 'deregistered' || previous.leaseId !== instance.leaseId) return undefined;
   if (type === 'expired') return failingCheck(event, () => true, withOutput) ?? noHeartbeat;
   const { status, checks, maintenance } = instance;
-  // Consul's reason is stored with the drain, so it is also known below the feature level that records reasons.
+  // Consul's reason is stored with the drain, so old events without a reason have it too.
   if (maintenance?.reason !== previous.maintenance?.reason) return maintenance?.reason;
   if (!checks) {
     if (previous.presumed === 'up' && instance.presumed === 'unhealthy') return noHeartbeat;

@@ -1,21 +1,19 @@
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { BlockDecoder, BlockEncoder } from '../../state/instance-encoding/instance-blocks.ts';
-import { lineOf, parseInstanceLine } from '../../state/instance-encoding/instance-lines.ts';
+import { parseInstanceLine } from '../../state/instance-encoding/instance-lines.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { textsOf } from '../../state/registry/catalog/packed-registration.ts';
 import { isKept, type Omission, omissionsIn, withPlaceholders } from './omitted-events.ts';
 
 /*
- * The text format of stored events. Each event has one JSON line with its own values, and one line with its instance. A
- * third line has the instance before the change, if there was one and it differs. If only the status differs, a compact
- * page has `{}` in place of the registration in that third line. Releases below feature level 9 cannot read compact pages.
+ * The text format of stored events. A page begins with `blockMark` and one line with the own values of all its events. One
+ * block with their instances follows (`instance-blocks.ts`).
  *
- * From feature level 10 on, a page on disk begins with `blockMark` and one line with the own values of all its events.
- * One block with their instances follows (`instance-blocks.ts`).
+ * Old histories, and the pages that members of 0.8.0 send, are in lines instead. Each event has one JSON line with its own
+ * values, and one line with its instance. A third line has the instance before the change, if there was one and it differs.
+ * If only the status differs, a compact page has `{}` in place of the registration in that third line.
  *
- * From feature level 14 on, either form can follow a line that begins with `omissionMark`, and lists the omitted events
- * (`omitted-events.ts`).
+ * Either form can follow a line that begins with `omissionMark`, and lists the omitted events (`omitted-events.ts`).
  */
 
 type Own = readonly [
@@ -34,13 +32,10 @@ const omissionMark = '=';
 /** The values of `Own` follow each other in one flat array, which V8 parses faster than an array for each event. */
 const valuesPerEvent = 7;
 
-/** Encodes a page in the shortest form that every release with this feature level can read. */
-export function encodePage(events: readonly RegistryEvent[], featureLevel: number): string {
-  const has = capabilitiesAt(featureLevel);
+export function encodePage(events: readonly RegistryEvent[]): string {
   const omissions = omissionsIn(events);
   const kept = omissions.length > 0 ? events.filter(isKept) : events;
-  const isBlock = has.instanceBlocks && kept.length > 0;
-  const text = isBlock ? encodeBlock(kept) : encodeEvents(kept, has.compactHistory);
+  const text = kept.length > 0 ? encodeBlock(kept) : '';
   return omissions.length > 0 ? `${omissionMark}${JSON.stringify(omissions)}\n${text}` : text;
 }
 
@@ -86,18 +81,6 @@ function decodeBlock(lines: readonly string[], isOther: (line: string) => boolea
     events.push(toEvent(own, instance, previous, revision, atMs));
   }
   return events;
-}
-
-export function encodeEvents(events: readonly RegistryEvent[], isCompact = false): string {
-  let text = '';
-  for (const { type, revision, atMs, instance, previous, serviceSize = null, actor = null, reason } of events) {
-    const other = isCompact && previous?.registration === instance.registration ? 'compact' : 'other';
-    const kind = previous === null ? 'none' : previous === instance ? 'same' : other;
-    const own: Own = [type, revision, atMs, kind, serviceSize, actor];
-    text += `${JSON.stringify(reason === undefined ? own : [...own, reason])}\n${lineOf(instance)}`;
-    if (previous && kind === other) text += lineOf(previous, kind === 'compact' ? '{}' : undefined);
-  }
-  return text;
 }
 
 /**

@@ -10,7 +10,7 @@ const inheritedSpecs: readonly OptionSpec[] = (optionTable as readonly OptionSpe
 
 export const isInherited = (name: string): boolean => inheritedSpecs.some((spec) => spec.name === name);
 
-/** The options that a new member gets from this member. Defaults are omitted, because an earlier release may not know the option. */
+/** The options that a new member gets from this member. Defaults are omitted, because the new member may run a release without the option. */
 export function inheritedOptionsOf(options: MemberOptions): NamedOptions {
   const inherited: Record<string, string | number | boolean> = {};
   for (const { name, key, fallback } of inheritedSpecs) {

@@ -39,9 +39,8 @@ export function secretsOfRootMember(dataDir: string, clusterSecrets: readonly st
   return (uid, path) => {
     try {
       const { asRoot, fingerprints } = readRootRecord(dataDir);
-      // Releases up to 0.3.0 noted no users, and backups must go on until such a member is restarted.
-      if (!fingerprints || asRoot?.users.includes(uid) === false) return false;
-      const known = [...fingerprints.clusterSecrets, ...fingerprints.authTokens, ...(asRoot?.tokens ?? [])];
+      if (!fingerprints || !asRoot?.users.includes(uid)) return false;
+      const known = [...fingerprints.clusterSecrets, ...fingerprints.authTokens, ...asRoot.tokens];
       const lines = secretsIn(readSavedFile(path), () => {});
       const isKnown = (line: string): boolean =>
         [...fingerprintsOfEach([line]), ...fingerprintsOf(clusterSecrets, [line]).authTokens].some((each) =>

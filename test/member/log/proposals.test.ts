@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Entry, ProposalRefusal, Role } from '../../../src/consensus/raft/types.ts';
 import type { ForwardedCommand } from '../../../src/consensus/transport/transport.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
@@ -106,6 +106,13 @@ describe('a leader', () => {
     const decoded = core.applyNext();
     expect(decoded).toEqual(decodeCommand(core.log[0]?.data ?? new Uint8Array()));
     expect(decoded.stamp).toEqual({ wallMs: 5, leaseMs: 7 });
+  });
+
+  test('proposes nothing until it has applied the entry that raises old data', () => {
+    vi.spyOn(core.state.position, 'featureLevel', 'get').mockReturnValue(14);
+    core.proposals.proposeOwn({ type: 'advance-clock' });
+    expect(core.propose(write('r1'))).toMatchObject([{ requestIds: ['r1'], error: null }]);
+    expect(core.log).toEqual([]);
   });
 
   test('appends the commands of a message as one block, without encoding them again', () => {

@@ -7,7 +7,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { WatchHub } from '../../../src/member/service/watch-hub.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
 import { EventArchive } from '../../../src/projections/history/archive/event-archive.ts';
-import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { History, type HistoryLimits } from '../../../src/projections/history/history.ts';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import type { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
@@ -282,7 +282,7 @@ describe('a watch', () => {
 
   test('that is not read does not keep a page of the archive in memory, and reads it again', async () => {
     for (const id of ['1', '2', '3']) register('web', id);
-    const stored = encodeEvents(hub.history.recent.after(0, 3));
+    const stored = encodePage(hub.history.recent.after(0, 3));
     const lastEvents: WeakRef<object>[] = [];
     const around = async () => {
       const page = decodeEvents(stored);
@@ -300,7 +300,7 @@ describe('a watch', () => {
 
   test('does not keep its last event in memory while it waits for the next page of the archive', async () => {
     register('web');
-    const stored = encodeEvents(hub.history.recent.after(0, 1));
+    const stored = encodePage(hub.history.recent.after(0, 1));
     const around = async (revision: number) => (revision > 1 ? new Promise<never>(() => {}) : decodeEvents(stored));
     begin({ historyEvents: 1 }, readingWith(around));
     for (let i = 0; i < 6; i++) register('api');

@@ -74,7 +74,6 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   restarting: [],
   dataFindings: [],
   clientFindings: [],
-  dataAdvice: '',
   clientAdvice: '',
   busiestClient: '',
   refusedHeartbeats: [],
@@ -742,8 +741,6 @@ test('the smallest heap is that of this member until one with less reports', () 
   cluster.heard('a', reportOf());
   expect(cluster.smallestHeapBytes).toBe(2e9);
   cluster.heard('c', reportOf({ heapLimitBytes: 1e9 }));
-  // Of an earlier release.
-  cluster.heard('d', reportOf({ heapLimitBytes: 0 }));
   expect(cluster.smallestHeapBytes).toBe(1e9);
 });
 
@@ -822,7 +819,7 @@ test('a member reports that it deletes backups for lack of space', () => {
 test('a member reports to the others that it cannot probe', () => {
   checks.probeProblem = 'The probe process has ended';
   expect(alerts()).toBe('probes-failing b');
-  expect(cluster.ownReport().dataAdvice).toContain(checks.probeProblem);
+  expect(adviceOf(cluster.ownReport().dataFindings)).toContain(checks.probeProblem);
 });
 
 test('a member reports the problems of its data, and does not advise a restart without its files', () => {
@@ -830,7 +827,7 @@ test('a member reports the problems of its data, and does not advise a restart w
   expect(alerts()).toBe('history-failed b; backups-failing b');
   change({ missingFiles: () => ['member.json'] });
   expect(alerts()).toBe('missing-files b; backups-failing b');
-  expect(cluster.ownReport()).toMatchObject({ dataFindings: cluster.alerts, dataAdvice: adviceOf(cluster.alerts) });
+  expect(cluster.ownReport()).toMatchObject({ dataFindings: cluster.alerts });
 });
 
 test('a problem with the data of a member is known at the others, even after it has stopped', () => {

@@ -1,7 +1,25 @@
 import { laterClientsFrom, levelsFrom, restoringFrom, slowSnapshots } from '../../simulation/scenario.ts';
 import type { Mutation } from '../mutation.ts';
 
+const runningLevel = 'test/member/membership/running-level.gate.test.ts';
+
 export const memberMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A missing member keeps old data below the level of a running cluster',
+    file: 'src/member/membership/level-keeper.ts',
+    search: 'Math.max(common, neededLevelOf(settings))',
+    replacement: 'common',
+    caughtBy: [{ test: runningLevel, named: 'while a member is missing' }],
+  },
+  {
+    problem: null,
+    title: 'A member with old data takes the vote of a peer that has not named its level',
+    file: 'src/member/membership/peer-levels.ts',
+    search: 'isRaised(this.#context) || !electionMessages.has(type)',
+    replacement: 'true',
+    caughtBy: [{ test: runningLevel, named: 'is not elected' }],
+  },
   {
     problem: null,
     title: 'Members that have not received the backup of a restored cluster elect each other',

@@ -170,7 +170,7 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     await succeeds(`systemctl stop manifest; rm -r old; mv new old; ${program} ${recover}`);
   });
 
-  test("read the secret of root's member for no other user, unless its release noted no users", async () => {
+  test("read the secret of root's member for no other user", async () => {
     const ca = 'chora-manifest ca --config own/options.json';
     await succeeds(`cp -r data new; ${configuring('new')}; ${ca}; chown 1234 own`);
     expect((await machine.run(ca)).err).toContain('the user 1234 can choose this file');
@@ -178,7 +178,7 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
       'new/restore.json',
       JSON.stringify({ ...JSON.parse(machine.read('new/restore.json')), asRoot: undefined }),
     );
-    await succeeds(ca);
+    expect((await machine.run(ca)).err).toContain('the user 1234 can choose this file');
   });
 
   test('read without capabilities only what everybody can read', async () => {

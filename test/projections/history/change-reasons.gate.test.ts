@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { describingChanges } from '../../../src/projections/history/past-changes.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
@@ -48,7 +48,7 @@ class World {
 
   /** Returns the changes since the previous call, oldest first, after they went through a page of the archive. */
   changes(grouped = false) {
-    const stored = decodeEvents(encodeEvents(this.events.splice(0), true));
+    const stored = decodeEvents(encodePage(this.events.splice(0)));
     return inOneGo(describingChanges(stored.toReversed(), {}, grouped, 100)).changes.toReversed();
   }
 

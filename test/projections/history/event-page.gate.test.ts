@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { decodeEvents, encodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { watchResponseBytes } from '../../../src/server/api/grpc/change-bytes.ts';
 import { messageOf } from '../../../src/shared/grpc-messages/protocol.ts';
 import { toWatchResponse } from '../../../src/shared/grpc-messages/watch-messages.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
+import { encodeLines } from './line-pages.ts';
 
 /** Returns a registration, a restart of the cluster, a heartbeat, a drain, a new version and a removal of two instances. */
 function someEvents(): RegistryEvent[] {
@@ -32,29 +32,22 @@ function someEvents(): RegistryEvent[] {
 
 test('a compact page has the same events, and each registration once in an event', () => {
   const events = someEvents();
-  const [whole, compact] = [encodeEvents(events), encodeEvents(events, true)];
+  const [whole, compact] = [encodeLines(events), encodeLines(events, true)];
   expect(decodeEvents(compact)).toEqual(decodeEvents(whole));
   expect(decodeEvents(compact, ['b'])).toEqual(decodeEvents(whole).slice(6));
   expect([whole, compact].map((text) => text.split('the first text').length - 1)).toEqual([16, 10]);
-  // Other members can run an earlier release, so they get whole pages.
-  expect(encodeEvents(decodeEvents(compact))).toBe(whole);
+  expect(encodeLines(decodeEvents(compact))).toBe(whole);
 });
 
 test('a page with a block has the same events, and equal metadata once', () => {
   const events = someEvents();
-  const page = encodePage(events, levelFor.instanceBlocks);
+  const page = encodePage(events);
   expect(decodeEvents(page)).toEqual(events);
   expect(page.split('the first text')).toHaveLength(2);
   // The events of 'b' use metadata that is stored with a skipped event of 'a'.
   expect(decodeEvents(page, ['b'])).toEqual(events.slice(6));
   expect(decodeEvents(page, ['web'])).toEqual(events);
-  expect(encodeEvents(decodeEvents(page))).toBe(encodeEvents(events));
-});
-
-test('a page has no block while a member may still go back to a release that cannot read blocks', () => {
-  const events = someEvents();
-  expect(encodePage(events, 9)).toBe(encodeEvents(events, true));
-  expect(encodePage(events, 8)).toBe(encodeEvents(events));
+  expect(encodeLines(decodeEvents(page))).toBe(encodeLines(events));
 });
 
 test('a change that is encoded in parts is the same message as one that is encoded at once', () => {

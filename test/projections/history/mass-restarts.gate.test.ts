@@ -87,7 +87,6 @@ class Fleet extends MachineDriver {
     const archive = new EventArchive(() => this.#database, pino({ level: 'silent' }), limits);
     onTestFinished(() => archive.close());
     await archive.open();
-    archive.featureLevel = this.state.position.featureLevel;
     this.archive = archive;
     this.history = new History(this.state.position, scheduler, { historyEvents: 2, massRestartInstances }, archive);
   }

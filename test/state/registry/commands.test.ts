@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../../src/consensus/log-encoding/load-proto.ts';
-import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { checkStatuses } from '../../../src/shared/replicated/checks/checks.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import {
@@ -551,7 +551,7 @@ test('the actor of a command is kept with its changes, in memory and on disk, an
   const command = { type: 'register', registration: registration('svc', 'one'), validateDependencies: false } as const;
   const { events } = machine.apply({ ...command, actor: '10.0.0.7' });
   const later = machine.apply({ type: 'open-term', term: 9, coldStart: true }).events;
-  const stored = decodeEvents(encodeEvents([...events, ...later]));
+  const stored = decodeEvents(encodePage([...events, ...later]));
   expect(stored.map(({ actor }) => actor)).toEqual(['10.0.0.7', undefined]);
   const long = encodeCommand('r1', { ...command, actor: 'x'.repeat(101) });
   expect(() => decodeClientCommand('r1', long)).toThrow('actor is too long');

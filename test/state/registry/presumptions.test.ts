@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { reasonOf } from '../../../src/projections/history/change-reasons.ts';
-import { decodeEvents, encodeEvents } from '../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import { toChangeEvent } from '../../../src/projections/history/watching.ts';
 import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
 import type { CheckStatus } from '../../../src/shared/replicated/checks/checks.ts';
@@ -69,7 +69,7 @@ describe('an instance with heartbeats', () => {
     const leaseId = register('a');
     const { events } = coldStart();
     expect(events.map((event) => toChangeEvent(event, {}).record.changed)).toEqual([['status']]);
-    expect(decodeEvents(encodeEvents(events))).toMatchObject([{ instance: { presumed: 'up' } }]);
+    expect(decodeEvents(encodePage(events))).toMatchObject([{ instance: { presumed: 'up' } }]);
     expect(coldStart().events).toEqual([]);
     expect(shown('a')).toBe('unknown presumed');
     machine.heartbeat(leaseId);

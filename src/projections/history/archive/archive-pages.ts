@@ -44,7 +44,7 @@ export const keyOf = (revision: number) => String(revision).padStart(16, '0');
  */
 export const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
 
-/** The key of the cluster's identity. It sorts before all index rows, where earlier releases do not look. */
+/** The key of the cluster's identity. It sorts before all index rows. */
 export const clusterKey = ' cluster';
 
 export const clusterPuts = (cluster?: string) =>
@@ -91,10 +91,10 @@ export function pagesOf(events: Events): Events[] {
   return pages;
 }
 
-export function putsOf(page: Events, featureLevel = 0) {
+export function putsOf(page: Events) {
   const revision = page[0]?.revision ?? 0;
   return [
-    { type: 'put', key: keyOf(revision), value: sealed(Buffer.from(encodePage(page, featureLevel))) } as const,
+    { type: 'put', key: keyOf(revision), value: sealed(Buffer.from(encodePage(page))) } as const,
     { type: 'put', key: indexKeyOf(revision), value: sealed(encodeIndexRow(page)) } as const,
   ];
 }

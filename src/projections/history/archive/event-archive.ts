@@ -54,9 +54,6 @@ const damagedTable = /^Corruption|\.ldb: Invalid argument/;
  * the history: the archive then starts empty, and `HistoryCopier` fetches the earlier events from other members.
  */
 export class EventArchive extends ArchiveReader {
-  /** The cluster's feature level. New pages get a form that every release of that level can read. */
-  featureLevel = 0;
-  readonly #putsOf = (page: Events) => putsOf(page, this.featureLevel);
   readonly #openDatabase: () => Database;
   readonly #discardDatabase: (() => Promise<void>) | undefined;
   readonly #limits: ArchiveLimits;
@@ -298,9 +295,7 @@ export class EventArchive extends ArchiveReader {
     // Short pages are merged. Otherwise a quiet registry would have a page for each change, and searches would be slow.
     const joined = [...earlier, ...events];
     const isFilled = fillsPage(joined);
-    const pages = isFilled
-      ? [...short.flatMap(deletionsOf), ...pagesOf(joined).flatMap(this.#putsOf)]
-      : this.#putsOf(events);
+    const pages = isFilled ? [...short.flatMap(deletionsOf), ...pagesOf(joined).flatMap(putsOf)] : putsOf(events);
     const restarts = events.some(isOmitted) ? [restartsPut(this.#restarts.stored())] : [];
     await database.batch([...pages, ...restarts, ...clusterPuts(this.#cluster)]);
     // The archive was reset during the write, so the pages just written are deleted next.
@@ -321,7 +316,7 @@ export class EventArchive extends ArchiveReader {
     if (revisions.length === 0) return;
     // Merging the short pages would write their placeholders again.
     if (this.#shortPages.some((page) => page.some(isOmitted))) this.#shortPages = [];
-    await writeOwed(database, this, this.featureLevel, this.#restarts.owed, revisions);
+    await writeOwed(database, this, this.#restarts.owed, revisions);
   }
 
   /**
@@ -336,7 +331,7 @@ export class EventArchive extends ArchiveReader {
     if (!first || !last || first.revision < 1 || placesIn(events) > placesPerPage || !isInOrder) {
       throw new Error('The events do not form a valid page of the history.');
     }
-    const puts = pagesOf(events).flatMap(this.#putsOf);
+    const puts = pagesOf(events).flatMap(putsOf);
     // This is checked again after each wait, because the archive can be reset at any time.
     const fits = () => last.revision === this.missingRevision && !this.#isOutdated;
     return this.#inTurn(async (database) => {
@@ -359,7 +354,7 @@ export class EventArchive extends ArchiveReader {
     // The page is read again first, because the earlier failure may have been transient.
     if (!(await this.read(revision))) {
       const deletions = events.flatMap((event) => deletionsOf([event]));
-      await database.batch([...deletions, ...pagesOf(events).flatMap(this.#putsOf)]);
+      await database.batch([...deletions, ...pagesOf(events).flatMap(putsOf)]);
       this.#shortPages = [];
       // Reading the previous page finds out whether it is damaged too.
       await this.read(revision - events.length);

@@ -57,9 +57,7 @@ export class HistoryCopier {
 
   async #respond(to: NodeId, { revision }: HistoryRequest): Promise<void> {
     const events = await this.#archive.pageUpTo(revision, `member ${to}`);
-    // A page is always sent in its oldest format, which every release can read. Omissions occur only in a cluster
-    // whose members all know them.
-    if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodePage(events, 0)) });
+    if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodePage(events)) });
   }
 
   async #store({ data }: HistoryPageMessage): Promise<void> {

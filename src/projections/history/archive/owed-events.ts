@@ -15,7 +15,6 @@ const maxPages = 20;
 export async function writeOwed(
   database: Database,
   reader: ArchiveReader,
-  featureLevel: number,
   owed: Map<number, OwedEvent>,
   revisions: number[],
 ): Promise<void> {
@@ -35,7 +34,7 @@ export async function writeOwed(
     if (events.every((event, at) => event === stored[at])) continue;
     const pages = pagesOf(events);
     reader.willRewrite(pages[0] ?? []);
-    await database.batch(pages.flatMap((page) => putsOf(page, featureLevel)));
+    await database.batch(pages.flatMap(putsOf));
     reader.forgetRecentPages();
   }
 }

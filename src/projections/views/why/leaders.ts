@@ -45,10 +45,9 @@ type Groups = ReadonlyMap<string | undefined, Group>;
 
 /** Returns the leader of each environment that has candidates at the time of the question. */
 export async function findLeaders(sources: Sources, inquiry: Inquiry, past: ServicePast): Promise<Leadership[]> {
-  const { reader, state, clusterEvents } = sources;
+  const { reader, clusterEvents } = sources;
   const { service, revision } = inquiry;
-  const isMerged = state.position.has.mergedElections;
-  const keyOf = (instance: Instance) => (isMerged ? electionOf(environmentOf(instance)) : environmentOf(instance));
+  const keyOf = (instance: Instance) => electionOf(environmentOf(instance));
   const groups = await reader.run(groupingCandidates(past, inquiry, keyOf));
   const isComplete = () => [...groups.values()].every(({ last }) => last);
   if (groups.size === 0) return [];

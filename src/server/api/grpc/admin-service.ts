@@ -38,8 +38,7 @@ function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) =
 }
 
 /**
- * A member of an earlier release skips the fields that it does not know. So a limited token has its patterns in a new
- * field too, and such a member creates a token that can only read, instead of one for all environments.
+ * A token that is limited to environments or to a node has its patterns in a field of its own, instead of in `write`.
  * @throws RegistryError `validation_error`
  */
 function parseTokenRequest(request: AdminRequest): object {
@@ -58,7 +57,7 @@ function parseTokenRequest(request: AdminRequest): object {
       return { ...common, node, write: onNode, ...(environments.length > 0 && { environments }) };
     throw new RegistryError(
       'validation_error',
-      'For the token of a node, set "node", and put its patterns only into "write_on_node". A member of an earlier release would apply the other lists to all nodes.',
+      'For the token of a node, set "node", and put its patterns only into "write_on_node".',
       { field: node ? 'write' : 'node' },
     );
   }
@@ -66,7 +65,7 @@ function parseTokenRequest(request: AdminRequest): object {
   if (write.length === 0 && environments.length > 0) return { ...common, write: limited, environments };
   throw new RegistryError(
     'validation_error',
-    'For a token that is limited to environments, set "environments" and "write_in_environments", and leave "write" empty. A member of an earlier release would apply "write" to all environments.',
+    'For a token that is limited to environments, set "environments" and "write_in_environments", and leave "write" empty.',
     { field: write.length > 0 ? 'write' : 'environments' },
   );
 }

@@ -30,8 +30,8 @@ export function sendFastifyError(thrown: unknown, request: FastifyRequest, reply
 
 /**
  * Guesses whether a request comes from an EventSource, which no header states. An EventSource always sends these values
- * of `Accept` and `Cache-Control`, but so do earlier releases of the TypeScript client. Those releases never send
- * `Last-Event-ID`, which an EventSource omits only before its first event id.
+ * of `Accept` and `Cache-Control`, but so can a program that needs the status of an error. So the request must also
+ * come from a browser, or have `Last-Event-ID`, which an EventSource omits only before its first event id.
  */
 function isEventSource({ method, headers, routeOptions }: FastifyRequest): boolean {
   if (method !== 'GET' || routeOptions.url !== '/v1/watch') return false;

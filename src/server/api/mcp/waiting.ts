@@ -39,7 +39,7 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
   };
 }
 
-/** Members of earlier releases refuse this filter, so it is sent only where it has an effect. */
+/** A read hides the instances of a further environment, unless its filter includes that environment. */
 function including(environment: string | undefined): InstanceFilter {
   return isFurther(environment) ? { include_environment: environment } : {};
 }

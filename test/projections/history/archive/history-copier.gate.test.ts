@@ -10,7 +10,7 @@ import { type ArchiveLimits, minFreeBytes } from '../../../../src/projections/hi
 import { sized } from '../../../../src/projections/history/archive/archive-pages.ts';
 import { EventArchive } from '../../../../src/projections/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../../src/projections/history/archive/history-copier.ts';
-import { encodeEvents } from '../../../../src/projections/history/event-page.ts';
+import { encodePage } from '../../../../src/projections/history/event-page.ts';
 import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
 import { listed } from '../../../state/registry/instances.ts';
@@ -152,8 +152,8 @@ test('nothing is copied after the log has continued with other events', async ()
 test.each([
   ['no events', ''],
   ['other text', 'a\nb\n'],
-  ['a gap', encodeEvents([...events(890, 895), ...events(897, 900)])],
-  ['too many events', encodeEvents(events(700, 900))],
+  ['a gap', encodePage([...events(890, 895), ...events(897, 900)])],
+  ['too many events', encodePage(events(700, 900))],
 ])('a page with %s is ignored', async (_what, text) => {
   const { archive, copier, host } = await member(900);
   copier.receive('b', { type: 'history-page', data: Buffer.from(text) });

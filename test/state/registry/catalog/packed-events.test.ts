@@ -6,7 +6,6 @@ import {
   putsOf,
 } from '../../../../src/projections/history/archive/archive-pages.ts';
 import { EventHistory } from '../../../../src/projections/history/event-history.ts';
-import { levelFor } from '../../../../src/shared/replicated/feature-levels.ts';
 import { eventHeaderOf } from '../../../../src/state/registry/catalog/packed-events.ts';
 import { RowReader } from '../../../../src/state/registry/catalog/rows.ts';
 import { sliceInstances } from '../../../../src/state/registry/local-instances.ts';
@@ -39,6 +38,6 @@ test('the parts of a member share the headers of a slice, and a full history bui
 test('storing a page builds the header of each event only once', () => {
   const { events, rowsRead } = coldStart(eventsPerPage);
   memoryOfEvents(events);
-  for (const page of pagesOf(events)) putsOf(page, levelFor.instanceBlocks);
+  for (const page of pagesOf(events)) putsOf(page);
   expect(rowsRead.mock.calls.length).toBeLessThanOrEqual(2 * events.length);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { reasonOf } from '../../../../src/projections/history/change-reasons.ts';
-import { decodeEvents, encodeEvents } from '../../../../src/projections/history/event-page.ts';
+import { decodeEvents, encodePage } from '../../../../src/projections/history/event-page.ts';
 import { concerns, toChangeEvent } from '../../../../src/projections/history/watching.ts';
 import { emptyState } from '../../../../src/projections/roster/projected-state.ts';
 import { completeChecks } from '../../../../src/shared/replicated/checks/check-schemas.ts';
@@ -98,7 +98,7 @@ describe('the next leader is elected in the same entry', () => {
     expect(lost).toMatchObject({ id: 'a', changed: expect.arrayContaining(['leader']) });
     expect([lost?.leader, lost?.status === 'down' || lost?.matches === false]).toEqual([undefined, true]);
     expect(elected).toMatchObject({ id: 'b', changed: ['leader'], leader: true, leader_token: machine.tokenOf('b') });
-    const onDisk = decodeEvents(encodeEvents(events, true));
+    const onDisk = decodeEvents(encodePage(events));
     expect(onDisk.map((event) => [toChangeEvent(event, {}), event.reason])).toEqual(
       events.map((event) => [toChangeEvent(event, {}), event.reason]),
     );

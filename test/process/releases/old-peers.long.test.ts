@@ -1,0 +1,51 @@
+import { readFileSync } from 'node:fs';
+import { expect, onTestFinished, test } from 'vitest';
+import { bundle } from '../../../scripts/bundle.ts';
+import { timeLimit } from '../../background/time-limit.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { buildRelease, commitOfLevelFourteen } from '../../harness/released-programs.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
+
+const patiently = { timeout: patienceMs, interval: 250 };
+const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+
+test('one new member in a running cluster of 0.7.0 changes nothing there, and says why it does not join', {
+  timeout: timeLimit(300_000),
+}, async () => {
+  const released = await buildRelease(commitOfLevelFourteen, bundle);
+  const cluster = await Cluster.start({ manual: true });
+  onTestFinished(() => cluster.stop());
+  for (const member of cluster.members.keys()) cluster.startMember(member, {}, released);
+  await cluster.ready();
+  const register = async (member: number, id: string) =>
+    (await call(cluster.url(member), 'POST', '/v1/services', registration('web', id, { ttl }))).status;
+  const registerAtOld = (id: string) => expect.poll(() => register(0, id), patiently).toBeLessThan(300);
+  await registerAtOld('before');
+
+  await cluster.kill(2, 'SIGTERM');
+  cluster.startMember(2);
+  const advice = /node-1 and node-2 run a release before 0\.8\.0.* to 0\.8\.0 first.* or stop all members/;
+  const healthOfNew = async () => (await call(cluster.url(2), 'GET', '/v1/health')).body;
+  await expect
+    .poll(healthOfNew, patiently)
+    .toMatchObject({ status: 'unhealthy', reason: expect.stringMatching(advice) });
+  await expect.poll(() => readFileSync(cluster.members[2]?.logFile ?? '', 'utf8'), patiently).toMatch(advice);
+  await registerAtOld('meanwhile');
+  expect(await register(2, 'refused')).toBe(503);
+
+  // The new member and one old member are a majority, but elect nobody.
+  await cluster.kill(0, 'SIGTERM');
+  await expect.poll(async () => (await cluster.status(1)).leader, patiently).toBeNull();
+  expect([await register(1, 'refused'), await register(2, 'refused')]).toEqual([503, 503]);
+  cluster.startMember(0, {}, released);
+  await registerAtOld('after');
+  for (const member of [0, 1]) expect((await cluster.status(member)).feature_level).toBe(14);
+
+  // The operator upgrades with a stop.
+  for (const member of [0, 1]) await cluster.kill(member, 'SIGTERM');
+  for (const member of [0, 1]) cluster.startMember(member);
+  await cluster.ready();
+  const { body } = await call(cluster.url(2), 'GET', '/v1/services/web');
+  expect(body).toMatchObject([{ id: 'after' }, { id: 'before' }, { id: 'meanwhile' }]);
+});
