@@ -102,6 +102,11 @@ test('a time from a clock that was ahead ends when the clock reaches the start o
   expect(vacanciesAfter(hourMs)).toBe(0);
 });
 
+test('`expect` gives the service of the nodes no roster, because a snapshot would drop it', () => {
+  stage.apply({ type: 'expect', name: 'manifest-agent', environment: 'production', count: 2 });
+  expect(stage.state.rosters.of('manifest-agent')).toEqual([]);
+});
+
 test.each(['changed', 'storing'])(
   'a failed service is still down after a snapshot that an error in %s has hit',
   (method) => {
