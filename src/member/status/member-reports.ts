@@ -150,8 +150,7 @@ export class MemberReports {
     let smallest = Number.POSITIVE_INFINITY;
     for (const { report, atMs } of this.#others.values()) {
       if (this.#own.nowMs() - atMs > reachableMs) continue;
-      // Members of earlier releases report no heap limit, which arrives as 0.
-      if (report.heapLimitBytes > 0) smallest = Math.min(smallest, report.heapLimitBytes);
+      smallest = Math.min(smallest, report.heapLimitBytes);
     }
     return smallest;
   }

@@ -1,20 +1,20 @@
 /** A list of numbers that finds its first or last number above a bound in logarithmic time. */
 export class MaxTree {
-  /** The first level has the numbers. Each further level has the maxima of the pairs in the level before it. */
-  readonly #levels: number[][] = [[]];
+  /** The first layer has the numbers. Each further layer has the maxima of the pairs in the layer before it. */
+  readonly #layers: number[][] = [[]];
 
   get max(): number {
-    return this.#at(this.#levels.length - 1, 0);
+    return this.#at(this.#layers.length - 1, 0);
   }
 
   /** @param index is at most the length of the list */
   set(index: number, value: number): void {
-    for (let [level, at, max] = [0, index, value]; ; level++, at >>= 1) {
-      const numbers = this.#levels[level] ?? [];
-      this.#levels[level] = numbers;
+    for (let [layer, at, max] = [0, index, value]; ; layer++, at >>= 1) {
+      const numbers = this.#layers[layer] ?? [];
+      this.#layers[layer] = numbers;
       numbers[at] = max;
       if (numbers.length === 1) return;
-      max = Math.max(max, this.#at(level, at ^ 1));
+      max = Math.max(max, this.#at(layer, at ^ 1));
     }
   }
 
@@ -22,14 +22,14 @@ export class MaxTree {
   find(bound: number, end: 'first' | 'last'): number {
     if (this.max < bound) return -1;
     let at = 0;
-    for (let level = this.#levels.length - 2; level >= 0; level--) {
+    for (let layer = this.#layers.length - 2; layer >= 0; layer--) {
       const preferred = 2 * at + Number(end === 'last');
-      at = this.#at(level, preferred) >= bound ? preferred : preferred ^ 1;
+      at = this.#at(layer, preferred) >= bound ? preferred : preferred ^ 1;
     }
     return at;
   }
 
-  #at(level: number, index: number): number {
-    return this.#levels[level]?.[index] ?? Number.NEGATIVE_INFINITY;
+  #at(layer: number, index: number): number {
+    return this.#layers[layer]?.[index] ?? Number.NEGATIVE_INFINITY;
   }
 }

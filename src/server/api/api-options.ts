@@ -118,7 +118,7 @@ export interface InvitationRequest {
 }
 
 export interface Invitation {
-  /** The id names the invitation in lists and in the audit. It is not secret. Earlier releases omit it. */
+  /** The id names the invitation in lists and in the audit. It is not secret. */
   readonly id?: string | undefined;
   readonly token: string;
   /** The peer address of the member that issued the invitation. */

@@ -16,7 +16,6 @@ export const levelFor = {
   /** An instance can drain, and has a weight. */
   drains: 5,
 
-
   /** The state has tokens with rights. */
   tokens: 7,
 
@@ -37,8 +36,6 @@ export const levelFor = {
   reasons: 9,
   /** The state has a journal with the events of the registry itself, such as elections. */
   clusterEvents: 9,
-  /** The history on disk stores a change of status with its registration once, and not twice. */
-  compactHistory: 9,
   /** A command can be limited to the environments of its caller. */
   environmentLimits: 9,
   /** A token can be limited to environments, and can have rights on backups, keys and sources. */
@@ -144,6 +141,8 @@ export const levelFor = {
   rollbacks: 16,
   /** The proof of a boot counts no time in which the host agent was silent. */
   observedBoots: 16,
+  /** An instance that gets its own drain back and takes over another one has each holder only once. */
+  distinctHolders: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -96,7 +96,7 @@ test('a registration is refused while the members do not serve host agents', asy
   const host = new TestHost(member);
   host.isUnsupported = true;
   await host.start();
-  const body = expect.stringContaining('Upgrade');
+  const body = expect.stringContaining('names members and no gateway');
   expect(await host.send('PUT', 'service/register', web)).toMatchObject({ status: 501, body });
   host.isUnsupported = false;
   expect(await host.put('service/register', web)).toBe(200);

@@ -365,7 +365,7 @@ export class ConsulAgent {
   }
 
   /**
-   * A preview keeps its id below feature level 15, and the state machine's refusal then names its environment.
+   * Another environment can take the id between the read and the write. The state machine's refusal then names that environment.
    * @throws RegistryError the refusal of `#find`, which names nothing that the caller may not see
    */
   async #explainRefusal(error: unknown, kind: 'service' | 'check', id: string, agent = this.#agent): Promise<void> {

@@ -73,6 +73,12 @@ export function withDrain(own: Instance['maintenance'], drain: Instance['mainten
   return heldOnlyBy({ nodeRun: own?.nodeRun, ...drain, weight: own?.weight ?? defaultWeight }, holders);
 }
 
+/** Keeps the first place of each holder, which `withDrain` repeats if both drains have it. */
+export function withDistinctHolders(stored: Instance['maintenance']): Instance['maintenance'] {
+  const holders = new Set(holdersOf(stored));
+  return stored && holders.size < holdersOf(stored).length ? heldOnlyBy(stored, [...holders]) : stored;
+}
+
 /**
  * Returns the drain that outlasts the removal of an instance: that of a restart, and an operator's drain from before the
  * restart. A later one ends as usual, because a service may drain itself when it stops.

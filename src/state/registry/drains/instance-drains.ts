@@ -18,7 +18,15 @@ import { notListed } from '../command-results.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import type { Departure } from './departures.ts';
-import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
+import {
+  type DrainScope,
+  drainAfterRemoval,
+  heldOnlyBy,
+  holderOf,
+  withDistinctHolders,
+  withDrain,
+  without,
+} from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
 import {
   afterRollback,
@@ -221,6 +229,11 @@ export class InstanceDrains {
    * @param leaseId the last lease id that the client has sent
    */
   takeFor(registration: Registration, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
+    const stored = this.#take(registration, before, leaseId);
+    return this.#host.has.distinctHolders ? withDistinctHolders(stored) : stored;
+  }
+
+  #take(registration: Registration, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
     // An instance that restarts under the same id is still the one that an operator drains.
     const listed = registration.compat
       ? maintenanceAfterRegistration(registration, before, this.#catalog, this.#tombstones, this.#host)

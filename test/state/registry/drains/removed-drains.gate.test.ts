@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 /** Drains an instance, gives it a weight, lets it expire, and returns its last lease id. */
@@ -15,6 +16,15 @@ test('a drain and a weight outlast an expiry if the same process returns', () =>
   expect(machine.start('web-1', 1, expireParked(machine)).maintenance).toMatchObject({ draining: true, weight: 1 });
   expireParked(machine);
   expect(machine.start('web-1', 1).maintenance).toBeUndefined();
+});
+
+test('an instance that gets its drain back at the address of a parked restart has each holder once', () => {
+  const machine = new DrainDriver(latestLevel);
+  const leaseId = expireParked(machine);
+  machine.start('web-4', 1);
+  machine.set('web-4', { draining: true, force: true });
+  machine.set('web-4', { ...ofRun('run'), force: true });
+  expect(machine.start('web-1', 1, leaseId).maintenance?.holders).toEqual(['operator', 'restart']);
 });
 
 test('at level 10, they end with the expiry', () => {

@@ -5,6 +5,7 @@ import { decodeCommand } from '../../../../../src/state/registry/commands.ts';
 import { levelOf } from '../../../../../src/state/registry/levels.ts';
 import type { RegistryLimits } from '../../../../../src/state/registry/memories.ts';
 import { SeededRandom } from '../../../../consensus/transport/random-messages.ts';
+import { registration } from '../../../../harness/machine-driver.ts';
 import { commitOfLevel } from '../../../../harness/released-programs.ts';
 import { HostRegistrations, hosts } from '../../../../process/releases/same-results/host-registrations.ts';
 import { leaveLargeRemains } from '../../../../process/releases/same-results/large-remains.ts';
@@ -97,12 +98,30 @@ function playStoredProduction(recorder: Recorder): void {
   recorder.send({ type: 'raise-level', featureLevel: 14 });
 }
 
+/** An expired instance returns with its drain to an address where a restart holds a drain too, so a holder repeats. */
+function playRepeatedHolder(recorder: Recorder): void {
+  const start = (id: string, leaseId?: number) => {
+    const own = { ...registration('web', id), interfaces: { REST: 'http://192.0.2.1:80' } };
+    recorder.send({ type: 'register', registration: own, validateDependencies: false, leaseId });
+  };
+  const drain = { type: 'set-maintenance', name: 'web', draining: true } as const;
+  start('first');
+  recorder.send({ ...drain, id: 'first' });
+  const { leaseId = 0, lastHeartbeatIndex: heartbeatIndex = 0 } = recorder.state.catalog.find('web', 'first') ?? {};
+  recorder.send({ type: 'expire', term: 1, items: [{ leaseId, heartbeatIndex, to: 'removed' }] });
+  start('second');
+  recorder.send({ ...drain, id: 'second' });
+  recorder.send({ ...drain, id: 'second', restart: true, run: { id: 'run', step: 'begin' } });
+  start('first', leaseId);
+}
+
 export const scenarios: Readonly<Record<string, Scenario>> = {
   ...Object.fromEntries([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15].map((level) => [`level-${level}`, random(level)])),
   'level-11-large-remains': directed(11, playLargeRemains),
   'level-13-stored-production': directed(13, playStoredProduction, 14),
   'level-14-processes': directed(14, playProcesses),
   'level-15-processes': directed(15, playProcesses),
+  'level-15-repeated-holder': directed(15, playRepeatedHolder),
   'level-15-sessions': directed(15, playSessions),
   'upgrades-to-15': upgrades(15),
 };
