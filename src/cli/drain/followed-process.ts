@@ -49,7 +49,6 @@ export class FollowedProcess {
   #lastOldLeaseId: number | undefined;
   /** The most workers that have started since the drain and were listed at one time. */
   #mostNewWorkers = 0;
-  #drainsAlone = false;
   /** The ids that were listed at the drain. It is absent before the drain, and if the drain has left a lookalike in use. */
   #oldIds: ReadonlySet<string> | undefined;
 
@@ -116,10 +115,9 @@ export class FollowedProcess {
     const own = listed();
     if (own && isGuarded(own)) this.#keep(own, instances);
     else if (former) {
-      if (own?.draining && workersOf(own, instances).some(({ draining }) => !draining)) this.#noteLoneDrain();
       this.#follow(former, instances);
       this.#followOtherId(instances);
-      if (!this.#drainsAlone) this.#followWorker(instances);
+      this.#followWorker(instances);
     }
     this.leftovers = instances
       .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
@@ -181,12 +179,6 @@ export class FollowedProcess {
     if (!next) return;
     this.#latest = next;
     this.#key = { name: next.name, id: next.id };
-  }
-
-  /** Below feature level 14, the registry takes workers for peers, so the drain stays with the named id. */
-  #noteLoneDrain(): void {
-    this.#drainsAlone = true;
-    this.#site = 'shared';
   }
 
   /** Before the drain, any living worker stands for the server. After it, only a new worker can show that the server works. */

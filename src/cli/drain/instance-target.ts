@@ -26,7 +26,7 @@ import {
   recordOf,
   removalsOf,
 } from './succession.ts';
-import { drainBesideSuspects, type PlainDrain } from './suspects.ts';
+import { drainBesideSuspects } from './suspects.ts';
 import {
   assumingUp,
   type DrainClient,
@@ -49,14 +49,7 @@ function minimumFor(instances: readonly InstanceRecord[], own: InstanceRecord, {
   return Math.max(min_up, minimumOf(spelledLike(own, instances), environmentOf(own)));
 }
 
-/** Adds the declared minimum to a request. Members of 0.2.0 do not know a declared minimum, but fail for `min_up`. */
-function guarded(update: MaintenanceUpdate, instances: readonly InstanceRecord[]): MaintenanceUpdate {
-  const own = instances.find(({ id }) => id === update.id);
-  const minimum = own && isGuarded(own) && !update.force ? minimumFor(instances, own, update) : 0;
-  return minimum > 0 ? { ...update, min_up: minimum } : update;
-}
-
-/** Drains an instance, so that no release of the registry can do it unguarded. */
+/** Drains an instance without a restart. */
 export async function drainInstance(
   client: DrainClient,
   update: MaintenanceUpdate,
@@ -68,8 +61,7 @@ export async function drainInstance(
       // The write fails for the same cause, such as an invalid name, and reports it in its own terms.
       return [];
     });
-  const write: PlainDrain['write'] = (drain, instances) => client.setMaintenance(guarded(drain, instances));
-  return drainBesideSuspects({ read, write }, update, context);
+  return drainBesideSuspects({ read, write: (drain) => client.setMaintenance(drain) }, update, context);
 }
 
 /** The restart of one instance. */
@@ -188,7 +180,7 @@ export class InstanceTarget implements RestartTarget {
     const wasInUse = own !== undefined && !own.draining;
     const lacksRoom = own && !isGuarded(own) && wouldBeRefused(assumingUp(instances, [own]), [own.id], request);
     const taken = lacksRoom ? 'failed' : 'spare';
-    const revision = await this.#begin(instances).catch((error: unknown) => {
+    const revision = await this.#begin().catch((error: unknown) => {
       if (wasInUse && hasCode(error, 'outcome_unknown')) this.#waitWith(taken);
       throw error;
     });
@@ -227,10 +219,10 @@ export class InstanceTarget implements RestartTarget {
     );
   }
 
-  async #begin(instances: readonly InstanceRecord[]): Promise<number> {
+  async #begin(): Promise<number> {
     const { client, request, stayUpMs } = this.#restart;
     const { revision } = await this.run.begin(
-      (update) => client.setMaintenance(guarded({ ...this.#key, ...update, ...request }, instances)),
+      (update) => client.setMaintenance({ ...this.#key, ...update, ...request }),
       stayUpMs,
     );
     if (this.#state.phase !== 'waiting')
@@ -323,7 +315,7 @@ export class InstanceTarget implements RestartTarget {
     if (own) {
       await this.#drainNewcomer(own, instances);
       const missing = await this.#turn.proof.missing(own);
-      if (missing === null) return this.#rivalOf(own, instances);
+      if (missing === null) return this.#rivalOf(own);
       if (own.status === 'up') return `${this.label} ${missing}`;
       return `${this.label} ${missing}${this.#newIdText(instances)}`;
     }
@@ -346,16 +338,16 @@ export class InstanceTarget implements RestartTarget {
     if (own.draining) this.#state = { ...this.#turn, drainedId: own.id };
     if (this.#turn.drainedId === own.id || request.force || minimumFor(instances, own, request) === 0) return;
     if (own.status !== 'up' || wouldBeRefused(instances, [own.id], request)) return;
-    await this.#begin(instances).catch((error: unknown) => {
+    await this.#begin().catch((error: unknown) => {
       if (!shortfallIn(error)) throw error;
     });
   }
 
   /** Two runs can repair an instance that is not registered. The run that did not get the drain waits for the other one. */
-  async #rivalOf(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<string | null> {
+  async #rivalOf(own: InstanceRecord): Promise<string | null> {
     if (this.#state.phase === 'draining' || !own.draining) return null;
     try {
-      await this.#begin(instances);
+      await this.#begin();
       return null;
     } catch (error) {
       if (!shortfallIn(error)) throw error;

@@ -19,9 +19,6 @@ const secondsOf = (durationMs: number): number => Math.min(maxRunSeconds, Math.c
 /** Whether a write was refused because another run owns the drain. */
 export const isOfOtherRun = (error: unknown): boolean => shortfallIn(error)?.running !== undefined;
 
-/** Members of earlier releases refuse the field `run`. Any other invalid field fails again without it. */
-const isUnknownField = (error: unknown): boolean => hasCode(error, 'validation_error');
-
 export class Run {
   readonly #firstId: string;
   readonly #facilities: Facilities;
@@ -66,7 +63,7 @@ export class Run {
       await this.#write({ draining: true, restart: true, run: { id: this.#id, step: 'renew', ...this.#due() } });
     } catch (error) {
       if (isOfOtherRun(error)) return false;
-      if (!isUnknownField(error) && !hasCode(error, 'service_not_found')) throw error;
+      if (!hasCode(error, 'service_not_found')) throw error;
     }
     return true;
   }
@@ -81,7 +78,7 @@ export class Run {
       await this.#write({ draining: true, restart: true, run: { id: this.#id }, min_up });
       return true;
     } catch (error) {
-      if (isUnknownField(error) || hasCode(error, 'service_not_found')) return false;
+      if (hasCode(error, 'service_not_found')) return false;
       throw error;
     }
   }
@@ -110,13 +107,8 @@ export class Run {
     return seconds > 0 ? { due_in: seconds } : {};
   }
 
-  async #send<Result>(write: Write<Result>, draining: boolean, fields: Omit<RestartRun, 'id'>): Promise<Result> {
-    try {
-      return await write({ draining, restart: true, run: { id: this.#id, ...fields } });
-    } catch (error) {
-      if (!isUnknownField(error)) throw error;
-      return write({ draining, restart: true });
-    }
+  #send<Result>(write: Write<Result>, draining: boolean, fields: Omit<RestartRun, 'id'>): Promise<Result> {
+    return write({ draining, restart: true, run: { id: this.#id, ...fields } });
   }
 
   async #keepRenewing(signal: AbortSignal): Promise<void> {

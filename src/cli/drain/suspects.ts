@@ -61,10 +61,10 @@ function suspectsAmong(instances: readonly InstanceRecord[]): InstanceRecord[] {
     .filter((each) => whyNotCounted(each) === null && patienceMsFor(each) <= maxEvidenceMs);
 }
 
-/** The calls of one plain drain. `write` gets the instances that were read last. */
+/** The calls of one plain drain. */
 export interface PlainDrain {
   read(): Promise<readonly InstanceRecord[]>;
-  write(update: MaintenanceUpdate, instances: readonly InstanceRecord[]): Promise<MaintenanceResult>;
+  write(update: MaintenanceUpdate): Promise<MaintenanceResult>;
 }
 
 /**
@@ -83,21 +83,21 @@ export async function drainBesideSuspects(
     const instances = await read();
     first ??= instances;
     const record = instances.find(({ id }) => id === update.id);
-    if (!record || update.force || !isGuarded(record)) return write(update, instances);
+    if (!record || update.force || !isGuarded(record)) return write(update);
     const seen = { record, instances, ids: [record, ...workersOf(record, instances)].map(({ id }) => id) };
     const suspects = withoutClearedWorkers(suspectsAmong(instances), instances, first).filter(
       (each) => !seen.ids.includes(each.id) && environmentOf(each) === environmentOf(record),
     );
     const suspectIds = suspects.map(({ id }) => id);
     const count = countWithout(seen, suspectIds, update.min_up);
-    if (count.min_up === 0 || count.counting_total + suspects.length < count.min_up) return write(update, instances);
+    if (count.min_up === 0 || count.counting_total + suspects.length < count.min_up) return write(update);
     if (hasRoom(count)) {
       // Another drain can take the room after this read. The registry would then grant this one by counting the
       // suspects, unless the request raises the minimum by their number.
       const countedSuspects = countWithout(seen, [], update.min_up).counting_total - count.counting_total;
-      if (countedSuspects <= 0) return write(update, instances);
+      if (countedSuspects <= 0) return write(update);
       try {
-        return await write({ ...update, min_up: count.min_up + countedSuspects }, instances);
+        return await write({ ...update, min_up: count.min_up + countedSuspects });
       } catch (error) {
         if (!shortfallIn(error)) throw error;
       }

@@ -69,12 +69,6 @@ describe('the wait for a turn', () => {
     await pass(0);
     expect(run).toMatchObject({ commands: 0, end: { code: 'too_few_instances' } });
   });
-
-  it('sends the declared minimum, which a member of 0.2.0 would not know', async () => {
-    registry.start();
-    await pass(0);
-    expect(registry.writes).toMatchObject([{ draining: true, min_up: 2 }]);
-  });
 });
 
 describe('before the command runs', () => {

@@ -8,7 +8,7 @@ import type { HealthReport, ReadResponse, ServiceSummary } from '../../../src/sh
 import { shortfallOf } from '../../../src/shared/replicated/drains/guard.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { nodeNameOf } from '../../../src/shared/replicated/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
+import type { InstanceRecord, MaintenanceUpdate } from '../../../src/shared/replicated/records.ts';
 import type { SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
@@ -25,7 +25,7 @@ interface Start {
 
 /**
  * Records that a test changes by hand, behind the real rule of the guard, in virtual time.
- * Like a member of 0.3.0, it knows no runs. The simulated fleet tests the command against today's members.
+ * It lets any run take over a drain. The simulated fleet tests the command against the real rules for runs.
  */
 export class ScriptedRegistry {
   readonly time = new ManualTime();
@@ -51,6 +51,8 @@ export class ScriptedRegistry {
   readonly #waiting = new Set<() => void>();
   /** The ids whose drain a restart holds, each with whether it had another drain before. */
   readonly #restarting = new Map<string, boolean>();
+  /** The run that has begun the drain of each id. A run cancels no other drain. */
+  readonly #begunBy = new Map<string, string | undefined>();
   #counter = 0;
 
   /** Registers an instance with a new lease. An earlier drain stays. */
@@ -136,8 +138,11 @@ export class ScriptedRegistry {
     return this.#all(matches);
   }
 
-  #write(update: DrainRequest & { readonly draining?: boolean | undefined }, records: InstanceRecord[]): void {
-    if ('run' in update) throw new RegistryError('validation_error', 'Unknown field "run".');
+  #write(
+    { run, ...update }: DrainRequest & Pick<MaintenanceUpdate, 'draining' | 'run'>,
+    records: InstanceRecord[],
+  ): void {
+    if (run?.step === 'renew' || run?.step === 'abandon') return;
     this.writes.push(update);
     if (records.length === 0) throw new RegistryError('service_not_found', 'Not found.');
     for (const { name, id } of update.draining && !update.force ? records : []) {
@@ -150,6 +155,8 @@ export class ScriptedRegistry {
     }
     for (const { id, draining = false } of records) {
       if (this.#restarting.has(id) === update.draining) continue;
+      if (run?.step === 'cancel' && this.#begunBy.get(id) !== run.id) continue;
+      this.#begunBy.set(id, run?.id);
       this.change(id, {
         draining: update.draining || this.#restarting.get(id) || undefined,
         revision: ++this.#counter,
