@@ -185,7 +185,8 @@ describeInBrowser('the overview', () => {
     const removal_at = new Date(Date.parse(overview.at) + 600_000).toISOString();
     const counts = { instances: 3, instances_up: 2, environments: [], affected_total: 1, dependents_total: 0 };
     const rest = { affected: ['manifest-node-2'], dependents: [], since: null, last_seen: null, up_history: [] };
-    const member = { service: 'manifest', kind: 'unhealthy', ...counts, ...rest, removal_at };
+    const verdict = { state: 'degraded', needs_attention: true, serving: 2, failed: 1 };
+    const member = { service: 'manifest', kind: 'unhealthy', verdict, ...counts, ...rest, removal_at };
     await using page = await openUi(registry.url);
     // Playwright cannot respond to the requests of a shared worker.
     await page.addInitScript('delete globalThis.SharedWorker');

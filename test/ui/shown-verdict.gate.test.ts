@@ -15,12 +15,10 @@ test('shows the verdict of the registry, whatever the status of the service is',
 });
 
 test.each([
-  ['up', undefined, 'up'],
-  ['unhealthy', undefined, 'down'],
-  ['up', { kind: 'expired', instances: 1 }, 'partly down'],
-  ['missing', { kind: 'expired', instances: 0 }, 'down'],
-] as const)('translates the status %s and the problem %j of an earlier release', (status, problem, text) => {
-  expect(shownVerdict(verdictOfService({ status }, problem)).text).toBe(text);
+  ['up', 'up'],
+  ['unhealthy', 'down'],
+] as const)('shows the status %s of the copies from a peer region as %s', (status, text) => {
+  expect(shownVerdict(verdictOfService({ status })).text).toBe(text);
 });
 
 test('shows a state of a later release as a warning if it needs attention', () => {

@@ -176,11 +176,10 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
  * are no longer registered, but nothing has replaced them.
  */
 function servingText(problem: Problem): string {
-  const { verdict, environments, instances_up } = problem;
+  const { verdict, environments } = problem;
   const totalOf = (counts: Pick<Problem, 'instances' | 'instances_expired'>) =>
     counts.instances + counts.instances_expired;
-  if (!verdict || !namesEnvironment(verdict))
-    return `${verdict ? servingOf(verdict) : instances_up} of ${Math.max(totalOf(problem), verdict ? usualOf(verdict) : 0)}`;
+  if (!namesEnvironment(verdict)) return `${servingOf(verdict)} of ${Math.max(totalOf(problem), usualOf(verdict))}`;
   const own = environments.find(({ environment }) => environment === namedEnvironmentOf(verdict));
   const withoutOne = environments.reduce((rest, each) => rest - totalOf(each), totalOf(problem));
   return `${verdict.serving} of ${Math.max(own ? totalOf(own) : withoutOne, verdict.served_before ?? 0)}`;

@@ -37,14 +37,14 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
 
 /** Returns the verdict on a problem, and its cause. */
 export function problemText({ kind, verdict, unserved, affected }: Problem): string {
-  const failure = verdict?.failure;
+  const failure = verdict.failure;
   const parts = [
-    verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
+    verdictText(verdict),
     // If the verdict has vacancies, the line below the table states the usual number.
-    verdict && startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
+    startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
     failure ? failureText(failure) : kind === 'flapping' && affected.join(', '),
     unserved && unservedText(unserved),
-    verdict && belowMinimumText(verdict),
+    belowMinimumText(verdict),
   ];
   return parts.filter(Boolean).join('; ');
 }
@@ -55,7 +55,6 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
  * @param shown all problems that get a line
  */
 export function factLine({ service, verdict, facts = [] }: Problem, shown: readonly Problem[] = []): Phrase | null {
-  if (!verdict) return null;
   const where = verdict.others && verdict.environment ? ` in ${verdict.environment}` : '';
   const isRepeated = ({ kind, callers, service: called }: ServiceFact) =>
     kind === 'silence' || (callers && called !== service && shown.some((each) => each.service === called));
@@ -76,7 +75,6 @@ export function notesIn<Note extends Pick<ServiceNote, 'environment'>>(
 export function problemsIn(overview: Overview, environment: string | undefined): Overview {
   if (environment === undefined) return overview;
   const problems = overview.problems.flatMap((problem): Problem | [] => {
-    if (!problem.verdict) return problem;
     const verdict = verdictIn(problem.verdict, environment);
     if (!verdict.needs_attention) return [];
     const counts = problem.environments.find((each) => each.environment === environment);

@@ -53,7 +53,7 @@ export interface Problem {
   readonly service: string;
   readonly kind: ProblemKind;
   /** Whether the service is up. */
-  readonly verdict?: Verdict | undefined;
+  readonly verdict: Verdict;
   /** The current facts about the service. Only the 100 worst problems have them. */
   readonly facts?: readonly ServiceFact[] | undefined;
   readonly instances: number;

@@ -5,7 +5,7 @@ import type { Problem } from '../../shared/model/overview.ts';
 import type { WatchedRecord } from '../../shared/model/results.ts';
 
 /** A failed service, and the services that depend on it. */
-export type Broken = Pick<Problem, 'service' | 'dependents' | 'verdict'>;
+export type Broken = Pick<Problem, 'service' | 'dependents'> & Partial<Pick<Problem, 'verdict'>>;
 
 /**
  * Lists the dependencies of a removed instance, each with the instance's service as its dependent. The graph shows

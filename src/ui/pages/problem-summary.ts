@@ -12,7 +12,7 @@ import {
   verdictsOf,
   verdictText,
 } from '../../shared/model/verdict.ts';
-import { breaksCallers, verdictOfProblem } from '../parts/shown-verdict.ts';
+import { breaksCallers } from '../parts/shown-verdict.ts';
 import { capitalised } from '../parts/words.ts';
 
 /** Returns the count of the verdict's first environment, which it names unless the words of the verdict do. */
@@ -24,7 +24,7 @@ export function countOf(verdict: Verdict): string {
 
 /** Returns the verdict on a service with its count, as a phrase that follows the name of the service. */
 export function summaryOf(problem: Problem): string {
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   return `${verdictText(verdict)}${hasCount(verdict) ? `: ${countOf(verdict)}` : ''}`;
 }
 
@@ -42,7 +42,7 @@ export function remarksOf(verdict: Verdict): readonly string[] {
 }
 
 export function breaksDependents(problem: Problem): boolean {
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   // A service that stops after each start has no instance to call in between.
   return breaksCallers(verdict) || (verdict.state === 'flapping' && problem.instances === 0);
 }
@@ -53,7 +53,7 @@ export function breaksDependents(problem: Problem): boolean {
  */
 export function impactOf(problem: Problem): { readonly broken: readonly string[]; readonly atRisk: readonly string[] } {
   const { service, dependents, instances } = problem;
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   const callersOf = (each: EnvironmentVerdict) => each.failing_calls?.callers ?? [];
   const all = verdictsOf(verdict);
   // A caller goes around a failing instance while it finds another one.

@@ -3,7 +3,7 @@
  * instances to reach a verdict of its own. The functions are pure, so that tests can compare them with other reports.
  */
 
-import type { Problem, ProblemKind } from '../../shared/model/overview.ts';
+import type { Problem } from '../../shared/model/overview.ts';
 import {
   countFailing,
   type EnvironmentVerdict,
@@ -78,64 +78,37 @@ function shownAlarm(verdict: EnvironmentVerdict): ShownVerdict {
   return { ...looks[failsAllCalls(verdict) ? 'down' : 'failing_calls'], text: verdictStates.failing_calls.word };
 }
 
-/** The copies from a peer region have no verdict, and members of earlier releases send none. Their own words count then. */
-const statesOfEarlierWords: Readonly<Record<ProblemKind | ServiceHealth, VerdictState>> = {
-  up: 'up',
-  unknown: 'unknown',
-  missing: 'missing',
-  down: 'down',
-  unhealthy: 'degraded',
-  expired: 'degraded',
-  flapping: 'flapping',
-  unserved: 'unserved',
-  below_minimum: 'below_minimum',
-  failing_calls: 'failing_calls',
-};
-
 type Judged = { readonly status: ServiceHealth; readonly verdict?: Verdict | undefined };
-type JudgedProblem = Pick<Problem, 'kind' | 'instances' | 'verdict'> &
-  Partial<Pick<Problem, 'instances_up' | 'instances_expired'>>;
+type JudgedProblem = Pick<Problem, 'instances' | 'verdict'>;
+type Counted = Pick<Judged, 'verdict'> & Pick<Problem, 'instances_up'>;
 
 export function verdictWith(state: VerdictState): Verdict {
   return { state, needs_attention: verdictStates[state].needsAttention, serving: 0, failed: 0 };
 }
 
-export function verdictOfProblem(problem: JudgedProblem): Verdict {
-  const { verdict, kind, instances, instances_up: serving = 0, instances_expired = 0 } = problem;
-  if (verdict) return verdict;
-  const state = kind === 'expired' && instances === 0 ? 'down' : statesOfEarlierWords[kind];
-  const usual = instances + instances_expired;
-  return { ...verdictWith(state), serving, ...(usual > serving && { served_before: usual }) };
-}
-
-/** Returns the verdict of a service in the catalog or in the graph. */
+/** Returns the verdict of a service in the catalog or in the graph. The copies from a peer region have only a status. */
 export function verdictOfService({ verdict, status }: Judged, problem?: JudgedProblem): Verdict {
-  if (verdict) return verdict;
-  if (problem) return verdictOfProblem(problem);
-  return verdictWith(status === 'unhealthy' ? 'down' : statesOfEarlierWords[status]);
+  return verdict ?? problem?.verdict ?? verdictWith(status === 'unhealthy' ? 'down' : status);
 }
 
 /** Returns how many instances of a service serve. Without a verdict, the number that is up comes closest. */
-export function servingCount(
-  { verdict, instances_up }: Pick<Problem, 'verdict' | 'instances_up'>,
-  environment?: string,
-): number {
+export function servingCount({ verdict, instances_up }: Counted, environment?: string): number {
   return verdict ? servingOf(verdictIn(verdict, environment)) : instances_up;
 }
 
 /** Returns how many of the serving instances have an alarm from callers. */
-export function failingCount({ verdict }: Pick<Problem, 'verdict'>, environment?: string): number {
+export function failingCount({ verdict }: Pick<Judged, 'verdict'>, environment?: string): number {
   const all = verdict ? verdictsOf(verdictIn(verdict, environment)) : [];
   return all.reduce((sum, each) => sum + countFailing(each), 0);
 }
 
 /** Returns how many of the serving instances have no alarm. The pictures draw them apart from the others. */
-export function unalarmedCount(service: Pick<Problem, 'verdict' | 'instances_up'>, environment?: string): number {
+export function unalarmedCount(service: Counted, environment?: string): number {
   return servingCount(service, environment) - failingCount(service, environment);
 }
 
 /** Returns a label such as "2 of 3 serving", or "3 of 3 serving, 2 with failing calls". */
-export function shareText(service: Pick<Problem, 'verdict' | 'instances_up'>, all?: number): string {
+export function shareText(service: Counted, all?: number): string {
   const total = all === undefined ? '' : ` of ${count(all)}`;
   const failing = failingCount(service);
   return `${count(servingCount(service))}${total} serving${failing > 0 ? `, ${count(failing)} with failing calls` : ''}`;
@@ -148,19 +121,19 @@ export function breaksCallers(verdict: EnvironmentVerdict): boolean {
 
 /** Returns whether a headline names a problem. A dependency without any instance may be a system outside the registry. */
 export function isOutage(problem: JudgedProblem): boolean {
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   return breaksCallers(verdict) && (verdict.state !== 'missing' || problem.instances > 0);
 }
 
 /** Returns whether a service is down only in production, while another environment serves. */
 export function isDownInProduction(problem: JudgedProblem): boolean {
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   return verdict.environment === 'production' && breaksCallers(verdict) && (verdict.others ?? []).some(serves);
 }
 
 /** Returns the services that a headline names, with their verdict: the worst outage, and the outages with its words. */
 export function worstOutages(problems: readonly Problem[]): { readonly services: string[]; readonly text: string } {
-  const outages = problems.filter(isOutage).map((each) => [each.service, verdictText(verdictOfProblem(each))] as const);
+  const outages = problems.filter(isOutage).map((each) => [each.service, verdictText(each.verdict)] as const);
   const text = outages[0]?.[1] ?? '';
   return { services: outages.flatMap(([service, words]) => (words === text ? service : [])), text };
 }

@@ -49,7 +49,7 @@ export async function readProblems(reader: McpReader, consistency: Consistency):
 }
 
 function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
-  const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
+  const { service, kind, since, instances, dependents, dependents_total } = problem;
   const omitted = dependents_total - dependents.length;
   const advice = problem.facts?.find(({ kind }) => kind === 'advice')?.text;
   // The silences have a field of their own, and `verdictBeside` has the failing calls.
@@ -67,7 +67,7 @@ function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
     since: since ?? undefined,
     owner: cutName(owner),
     instances,
-    instances_up: problem.verdict ? servingOf(problem.verdict) : instances_up,
+    instances_up: servingOf(problem.verdict),
     dependents,
     ...(omitted > 0 && { dependents_omitted: omitted }),
     ...(advice && { advice_for_operator: advice }),

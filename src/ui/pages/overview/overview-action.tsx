@@ -21,7 +21,7 @@ interface Action {
  */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, affected_total: total } = problem;
-  const node = problem.verdict?.failure?.node;
+  const node = problem.verdict.failure?.node;
   if (node !== undefined) {
     const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
     return { title: 'Find out why', advice, commands: [command('why', [service]), command('nodes', [])] };
@@ -35,13 +35,13 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only.environment}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
     const filter = only ? [`--environment ${only.environment}`] : [];
     return {
-      title: problem.verdict?.failure ? 'Find out why' : `How to ${verb.toLowerCase()}`,
+      title: problem.verdict.failure ? 'Find out why' : `How to ${verb.toLowerCase()}`,
       advice,
       commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
   }
-  const overdue = problem.verdict?.drained?.filter((each) => each.overdue) ?? [];
-  if (problem.verdict?.state === 'restart_overdue') {
+  const overdue = problem.verdict.drained?.filter((each) => each.overdue) ?? [];
+  if (problem.verdict.state === 'restart_overdue') {
     const advice =
       'The restart was probably interrupted, and can block other restarts. Run its command again. If the instance works, you can end its drain instead:';
     return {

@@ -11,7 +11,7 @@ import { type RowNames, rowFactsOf } from './row-facts.ts';
 export function ProblemFacts({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
   const { own, elsewhere } = rowFactsOf(problem, rows);
   // A fact has only the name of the failed instance, and the verdict has its id.
-  const { instance, label = instance } = problem.verdict?.failure ?? {};
+  const { instance, label = instance } = problem.verdict.failure ?? {};
   const linkToFailure = ({ kind, text }: TextPart) =>
     kind === 'instance' && text === label && linkTo('services', problem.service, { instance });
   return (

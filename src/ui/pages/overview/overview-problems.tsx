@@ -21,7 +21,7 @@ import { Skippable } from '../../parts/lists/skippable.tsx';
 import type { ServingStep } from '../../parts/marked-steps.ts';
 import { NoteText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
-import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
+import { isDownInProduction, isOutage, shownVerdict } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
@@ -246,7 +246,7 @@ function Forgotten({ before }: { readonly before: string }) {
 
 function ProblemText({ problem, rows }: { readonly problem: Problem; readonly rows: RowNames }) {
   const { service, since } = problem;
-  const verdict = verdictOfProblem(problem);
+  const { verdict } = problem;
   const { icon, text } = shownVerdict(verdict);
   const [isOpen, setOpen] = useState(false);
   return (
@@ -309,7 +309,7 @@ function Impact({ problem }: { readonly problem: Problem }) {
       {atRisk.length > 0 && `${broken.length > 0 ? '. ' : ''}At risk: `}
       <Links page="services" names={atRisk} />
       {others > 0 &&
-        (atRisk.length === 0 && problem.verdict?.failing_calls
+        (atRisk.length === 0 && problem.verdict.failing_calls
           ? `. At risk: ${count(others)} more`
           : ` and ${count(others)} more`)}
       {isDownInProduction(problem) && ' in production. The list covers all environments'}.
@@ -319,7 +319,7 @@ function Impact({ problem }: { readonly problem: Problem }) {
 
 function Outlook({ problem }: { readonly problem: Problem }) {
   const { kind, affected, affected_total: total, removal_at: removalAt, last_seen: lastSeen } = problem;
-  const failure = problem.verdict?.failure;
+  const failure = problem.verdict.failure;
   const labelOf = (id: string | undefined) => (failure?.instance === id && failure?.label) || id;
   if (lastSeen) {
     return (

@@ -1,7 +1,7 @@
 import type { Problem, Silence } from '../../../shared/model/overview.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { Links } from '../../parts/short-name.tsx';
-import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
+import { shownVerdict } from '../../parts/shown-verdict.ts';
 import { Since } from '../../parts/time.tsx';
 import { capitalised } from '../../parts/words.ts';
 import { isListedIn } from './overview-words.ts';
@@ -16,7 +16,7 @@ export function SilenceText({ silence, problems }: SilenceProps) {
   const { text, since, silent_nodes } = silence;
   const affected = problems
     .filter(({ service }) => isListedIn(silence, service))
-    .map((problem) => ({ service: problem.service, ...shownVerdict(verdictOfProblem(problem)) }));
+    .map((problem) => ({ service: problem.service, ...shownVerdict(problem.verdict) }));
   const colours = new Map(affected.map((each) => [each.text, each.colour]));
   return (
     <>

@@ -8,7 +8,6 @@ import {
   shareText,
   shownVerdict,
   unalarmedCount,
-  verdictOfProblem,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
@@ -127,7 +126,7 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
         missing: gaps,
       };
     }
-    const state = !problem ? 'up' : verdictOfProblem(problem).state === 'unknown' ? 'unknown' : 'unhealthy';
+    const state = !problem ? 'up' : problem.verdict.state === 'unknown' ? 'unknown' : 'unhealthy';
     return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
   const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {
@@ -140,7 +139,7 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
 function titleOf(problem: Problem): string {
   const { service, instances, instances_expired: expired } = problem;
   const counts = instances > 0 ? `, ${shareText(problem, instances + expired)}` : '';
-  return `${service}: ${shownVerdict(verdictOfProblem(problem)).text}${counts}`;
+  return `${service}: ${shownVerdict(problem.verdict).text}${counts}`;
 }
 
 function problemsOf(problems: readonly Problem[]): Shown[] {

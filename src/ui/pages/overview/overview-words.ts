@@ -15,7 +15,7 @@ export function isListedIn({ services }: Silence, service: string): boolean {
 export function isToldBySilence(problem: Problem, { silences = [] }: Pick<Overview, 'silences'>): boolean {
   const { service, verdict, dependents_total } = problem;
   const isNamed = silences.some((silence) => isListedIn(silence, service));
-  if (!isNamed || verdict?.failure?.kind !== 'heartbeats') return false;
+  if (!isNamed || verdict.failure?.kind !== 'heartbeats') return false;
   return breaksCallers(verdict) ? dependents_total === 0 : remarksOf(verdict).length === 0;
 }
 

@@ -29,7 +29,7 @@ export function rowFactsOf(
       kind === 'silence' || (kind === 'node' ? nodes.has(subject) : kind === 'dependency' && services.has(subject));
     if (!hasRow) own.push(fact);
     // The row of a silence names its nodes.
-    else if (!(isSilent && kind === 'node' && verdict?.failure?.kind === 'heartbeats'))
+    else if (!(isSilent && kind === 'node' && verdict.failure?.kind === 'heartbeats'))
       elsewhere.set(`${kind} ${subject}`, fact);
   }
   return { own, elsewhere: [...elsewhere.values()] };
@@ -37,8 +37,8 @@ export function rowFactsOf(
 
 /** Only the worst problems of an overview have facts. */
 function factsFromVerdict({ service, verdict, unserved }: Problem): readonly ServiceFact[] {
-  const failure = verdict?.failure;
-  const texts = [...(verdict ? remarksOf(verdict) : []), ...(unserved ? [`It has ${unservedText(unserved)}.`] : [])];
+  const { failure } = verdict;
+  const texts = [...remarksOf(verdict), ...(unserved ? [`It has ${unservedText(unserved)}.`] : [])];
   return [
     ...(failure
       ? [{ kind: 'loss', subject: failure.label ?? failure.instance, text: `${failureText(failure)}.` } as const]

@@ -7,7 +7,7 @@ import { useRegisteredGraph } from '../../graph/use-shown-graph.ts';
 import { worstCheck } from '../../parts/checks.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
-import { shownVerdict, verdictOfProblem, verdictWith } from '../../parts/shown-verdict.ts';
+import { shownVerdict, verdictWith } from '../../parts/shown-verdict.ts';
 import { useSources } from '../../parts/sources.ts';
 import { Since } from '../../parts/time.tsx';
 import { capitalised, counted } from '../../parts/words.ts';
@@ -26,7 +26,7 @@ export function Unregistered({ name, problem, explanation, history }: Unregister
   const missing = graph?.missing.find((service) => service.name === name);
   // Only the explanation has a verdict on a service that has no problem, and that no other service needs.
   const verdict = problem
-    ? verdictOfProblem(problem)
+    ? problem.verdict
     : (missing?.verdict ?? explanation?.verdict ?? verdictWith(missing ? 'missing' : 'stopped'));
   const registered = missing?.required_by.length ?? 0;
   // Take the greater of two counts. The overview covers only the worst problems, but it also counts removed dependents.

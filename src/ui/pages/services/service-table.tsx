@@ -16,7 +16,6 @@ import {
   servingCount,
   shownVerdict,
   unalarmedCount,
-  verdictOfProblem,
   verdictOfService,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
@@ -369,7 +368,7 @@ function Space({ heightPx }: { readonly heightPx: number }) {
 /** Renders the cells of a service that has no instances, and that others depend on or whose instances expired. */
 function GoneCells({ problem, environment }: { readonly problem: Problem; readonly environment: string | undefined }) {
   const { service, dependents_total, last_seen } = problem;
-  const { icon, text, colour } = shownVerdict(verdictIn(verdictOfProblem(problem), environment));
+  const { icon, text, colour } = shownVerdict(verdictIn(problem.verdict, environment));
   return (
     <>
       <td>{linkedName(service, { icon, text })}</td>

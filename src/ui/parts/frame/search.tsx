@@ -7,14 +7,7 @@ import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
-import {
-  shareText,
-  shownCallsOfId,
-  shownVerdict,
-  unalarmedCount,
-  verdictOfProblem,
-  verdictOfService,
-} from '../shown-verdict.ts';
+import { shareText, shownCallsOfId, shownVerdict, unalarmedCount, verdictOfService } from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
 import { counted } from '../words.ts';
 import { certainHit } from './fit.ts';
@@ -239,7 +232,7 @@ interface HitTextProps {
 
 function HitText({ hit, service, problem }: HitTextProps) {
   const { kind, title, match, services, past } = hit;
-  const verdict = service ? verdictOfService(service, problem) : problem && verdictOfProblem(problem);
+  const verdict = service ? verdictOfService(service, problem) : problem?.verdict;
   const shown = kind === 'service' && verdict ? shownVerdict(verdict) : shownCallsOfId(hit.instance ?? '', verdict);
   const icon = iconOf(hit, shown?.icon);
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);

@@ -285,6 +285,7 @@ describe('status', () => {
     const problem = {
       service: 'ledger',
       kind: 'missing',
+      verdict: { state: 'missing', needs_attention: true, serving: 0, failed: 0 },
       instances: 0,
       instances_up: 0,
       instances_expired: 0,
@@ -293,7 +294,8 @@ describe('status', () => {
       dependents_total: 5,
     };
     const other = { ...problem, service: 'web', kind: 'unhealthy', instances: 3, instances_up: 2, since: null };
-    const unhealthy = { ...other, dependents: [], dependents_total: 0 };
+    const verdict = { state: 'degraded', needs_attention: true, serving: 2, failed: 1 };
+    const unhealthy = { ...other, verdict, dependents: [], dependents_total: 0 };
     const expired = { ...unhealthy, service: 'shop', kind: 'expired', instances: 2, instances_expired: 1 };
     const problems = [problem, unhealthy, expired];
     const failed_regions = [
@@ -308,15 +310,15 @@ describe('status', () => {
     const linesOf = async () => (await run(['status', '--url', member.url])).out.trimEnd().split('\n');
     const lines = await linesOf();
     expect(lines.slice(0, 12).concat(lines.slice(-1))).toEqual([
-      'ledger needs attention, web needs attention, shop needs attention, and 9 more services are in trouble.',
+      'ledger is missing, web is partly down, shop is partly down, and 9 more services are in trouble.',
       '2 of 3 instances up, 12 services need attention',
       'region eu-2: 50 of 53 instances failed, 4 services affected',
       'region eu-3: no instance up, 4 services affected',
       '',
-      'SERVICE  PROBLEM    UP      FOR     NEEDED BY',
-      'ledger   missing    0 of 0  10m00s  a, b, c and 2 more',
-      'web      unhealthy  2 of 3  ?       -',
-      'shop     expired    2 of 3  ?       -',
+      'SERVICE  PROBLEM      UP      FOR     NEEDED BY',
+      'ledger   missing      0 of 0  10m00s  a, b, c and 2 more',
+      'web      partly down  2 of 3  ?       -',
+      'shop     partly down  2 of 3  ?       -',
       'and 9 more',
       '',
       '2 of 3 members, leader node-1, one more failure tolerated',

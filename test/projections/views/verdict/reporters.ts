@@ -27,7 +27,7 @@ import { troubleClauses } from '../../../../src/shared/model/trouble.ts';
 import { type Verdict, verdictIn, verdictsOf, verdictText } from '../../../../src/shared/model/verdict.ts';
 import { withMissing } from '../../../../src/ui/graph/missing-services.ts';
 import { servicesOf } from '../../../../src/ui/graph/shown-graph.ts';
-import { shownVerdict, verdictOfProblem, verdictOfService } from '../../../../src/ui/parts/shown-verdict.ts';
+import { shownVerdict, verdictOfService } from '../../../../src/ui/parts/shown-verdict.ts';
 import type { World } from './world.ts';
 
 type Carries<T> = T extends readonly (infer Item)[]
@@ -167,7 +167,7 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   'the headline of a service and the list in the web UI'({ catalog, overview, service, environment, verdict }) {
     const summary = catalog(environment).find(({ name }) => name === service);
     const problem = overview.problems.find((each) => each.service === service);
-    const shown = summary ? verdictOfService(summary, problem) : problem && verdictOfProblem(problem);
+    const shown = summary ? verdictOfService(summary, problem) : problem?.verdict;
     return shown ? [shownVerdict(verdictIn(shown, environment)).text, verdictText(verdict)] : null;
   },
   'the headline of the overview in the web UI'({ overview, service, environment, verdict }) {

@@ -186,6 +186,7 @@ const overview: Overview = {
     {
       service: 'ledger',
       kind: 'missing',
+      verdict: { state: 'down', needs_attention: true, serving: 0, failed: 1 },
       instances: 0,
       instances_up: 0,
       instances_expired: 0,
@@ -205,6 +206,7 @@ const overview: Overview = {
     {
       service: 'billing',
       kind: 'unhealthy',
+      verdict: { environment: 'production', state: 'degraded', needs_attention: true, serving: 2, failed: 1 },
       instances: 3,
       instances_up: 2,
       instances_expired: 0,

@@ -67,7 +67,7 @@ const serviceNote = fieldsOf<MinimumNote>()({
 
 const problem = fieldsOf<Problem>()({
   service: name,
-  verdict,
+  verdict: verdict.unwrap().describe('Whether the service is up.'),
   facts: serviceFacts.describe('The current facts about the service. Only the 100 worst problems have them.'),
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping', 'unserved', 'below_minimum', 'failing_calls'])
