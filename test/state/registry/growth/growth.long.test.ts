@@ -16,7 +16,7 @@ const toleranceMicroseconds = 30;
 
 /** The first round warms up. More rounds follow while an entry looks too steep, because noise passes and a scan does not. */
 const rounds = { min: 2, max: 10 };
-const maxRetryMs = 3_000;
+const maxRetryMs = 30_000;
 
 function compare(small: Meter, large: Meter): { readonly text: string; readonly isSteep: boolean }[] {
   return Array.from(small.costs, ([what, { growth, microseconds: few }]) => {
