@@ -5,7 +5,7 @@ import type { Side } from './side.ts';
 /** No test makes this many changes. */
 const mostChanges = 100_000;
 
-const indexKeys = /^(Create|Modify|Last)Index$|^x-consul-index$/;
+const indexKeys = /^(Create|Modify|Last)?Index$|^x-consul-index$/;
 
 const randomTexts: readonly (readonly [form: RegExp, mask: string])[] = [
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, '<time>'],

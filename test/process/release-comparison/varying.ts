@@ -36,7 +36,7 @@ const varying: readonly Pattern[] = [
   },
   {
     reason: 'the age of a copy',
-    path: /^headers\.x-(manifest-staleness-ms|consul-lastcontact)$|\.copy_age(_seconds)?$/,
+    path: /^headers\.x-(manifest-staleness-ms|consul-lastcontact)$|^body\.LastContact$|\.copy_age(_seconds)?$/,
   },
   { reason: 'the age of a source', path: /\.sources\[\]\.age$/ },
   { reason: 'the age of the source that a request names', title: /source/i, path: /^body(\.source)?\.age$/ },
