@@ -34,10 +34,10 @@ def names(path: str, value: Any) -> Iterator[str]:
                 yield from names(f"{path}.{name}", member)
 
 
-# An adapter can be imported only with its library, and releases before 0.5.0 have no adapters.
+# An adapter can be imported only with its library.
 adapters = [f"chora_manifest_client.for_{name}" for name in ("aiohttp", "httpx", "httpx2", "requests") if find_spec(name)]
 
-for module_name in ("chora_manifest_client", "chora_manifest_client.testing", *filter(find_spec, adapters)):
+for module_name in ("chora_manifest_client", "chora_manifest_client.testing", *adapters):
     module = importlib.import_module(module_name)
     for public in module.__all__:
         print("\n".join(names(f"{module_name}.{public}", getattr(module, public))))

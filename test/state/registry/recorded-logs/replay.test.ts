@@ -17,7 +17,6 @@ type Capability = keyof typeof levelFor;
 
 /** No replay can show these capabilities, although the state machine reads them. */
 const beyondReplay: Partial<Record<Capability, string>> = {
-  extendedChecks: 'A member reads it only before a command enters the log.',
   emptyRosters: 'It changes only the rosters, whose rules a release may correct.',
   lostDependencies: 'It changes only the rosters, whose rules a release may correct.',
 };
@@ -87,7 +86,6 @@ test.each(readCapabilities.filter((name) => !beyondReplay[name]))(
   },
 );
 
-test('the search finds the capabilities that the state machine reads, and no others', () => {
-  expect(readCapabilities).toEqual(expect.arrayContaining(['lastChanges', 'processes', 'lostDependencies']));
-  expect(readCapabilities).not.toContain('unsyncedFollowers');
+test('the state machine reads each capability that is listed as beyond a replay', () => {
+  expect(readCapabilities).toEqual(expect.arrayContaining(Object.keys(beyondReplay)));
 });
