@@ -1,0 +1,91 @@
+/**
+ * Tells lookups what a member knows for `reachOf`: who asks, who claims the service, and with whom the members share the
+ * instances without an environment. Clients and gateways choose by themselves, so records carry the same three facts.
+ */
+
+import { RecentMap } from '../../shared/base/recent-map.ts';
+import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
+import type { Caller } from '../../shared/model/selector/caller.ts';
+import { isWithin, placedOf, reachOf } from '../../shared/model/selector/reach.ts';
+import type { Traffic } from '../../shared/model/selector/selector.ts';
+import { callerOf } from '../../shared/model/visibility.ts';
+import type { Visibility } from '../../shared/replicated/queries/visible-filter.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import type { MemberContext } from '../context/member-context.ts';
+
+type Context = Pick<MemberContext, 'settings'>;
+
+/** Returns with whom the members share the instances that have no environment. */
+export function sharingOf({ settings }: Context): 'all' | 'development' | undefined {
+  if ((settings.defaultEnvironment ?? 'production') !== 'production') return 'all';
+  return settings.isStartedByDev ? 'development' : undefined;
+}
+
+/** Returns the facts for a lookup of DNS, xDS or Consul's API, to which the members' default environment applies. */
+export function trafficOf(context: Context, claims: readonly string[], visibility: Visibility | undefined): Traffic {
+  const caller = callerOf(visibility, context.settings.defaultEnvironment);
+  return { caller, claims, sharesUnlabelled: sharingOf(context) === 'all' };
+}
+
+/** The record of a removed instance has a status of its own. */
+type Placeable = Pick<InstanceRecord, 'name' | 'metadata' | 'presumed'> & { readonly status: string };
+
+/** Returns a record with the fields `claims`, `shared_with` and `caller`, or the record itself if it needs none. */
+export type AddReachFields = <Shown extends Placeable>(record: Shown) => Shown;
+
+/** The estimated memory of an extended record with its cached JSON. */
+const bytesPerCopy = 1_500;
+
+/** A response reuses the encoding of a record object, so equal facts must give the same object. A full cache is emptied. */
+const copies = { count: 0, byFacts: new RecentMap<string, AddReachFields>(1_024) };
+
+const unchanged: AddReachFields = (record) => record;
+
+/**
+ * Returns the function that extends the records of one service.
+ * @param claims the environments that claim the service, as far as the caller may see them
+ */
+export function reachFieldsFor(
+  context: Context,
+  claims: readonly string[],
+  visibility: Visibility | undefined,
+): AddReachFields {
+  const [caller, sharing] = [callerOf(visibility) ?? 'all', sharingOf(context)];
+  if (caller === 'plain' && !sharing && claims.every((each) => each === 'production')) return unchanged;
+  if (copies.count * bytesPerCopy > processBudget.records) [copies.count, copies.byFacts] = [0, new RecentMap(1_024)];
+  const key = `${caller} ${sharing} ${claims.join()}`;
+  const known = copies.byFacts.get(key);
+  if (known) return known;
+  const extended = new WeakMap<Placeable, Placeable>();
+  const add: AddReachFields = (record) => {
+    const kept = extended.get(record);
+    if (kept) return kept as typeof record;
+    const made = withReachFields(record, caller, claims, sharing);
+    extended.set(record, made);
+    if (made !== record) copies.count++;
+    return made;
+  };
+  copies.byFacts.set(key, add);
+  return add;
+}
+
+function withReachFields<Shown extends Placeable>(
+  record: Shown,
+  caller: Caller,
+  claims: readonly string[],
+  sharing: string | undefined,
+): Shown {
+  const { environment } = record.metadata;
+  const isContested = claims.some((each) => each !== (environment ?? 'production'));
+  const shared_with = environment === undefined ? sharing : undefined;
+  const placed = placedOf({ name: record.name, metadata: record.metadata, shared_with }, record);
+  const isReachedBy = (asking: Caller) => isWithin(reachOf(asking, [placed], claims), placed);
+  const namesCaller = caller !== 'plain' && (isContested || !isReachedBy(caller) || !isReachedBy('plain'));
+  if (!isContested && !shared_with && !namesCaller) return record;
+  return {
+    ...record,
+    ...(isContested && { claims }),
+    ...(shared_with && { shared_with }),
+    ...(namesCaller && { caller }),
+  };
+}
