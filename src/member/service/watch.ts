@@ -6,6 +6,8 @@ import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { compile } from '../../shared/replicated/queries/filters.ts';
 
+const noNews: readonly string[] = [];
+
 /** What a watch needs from the `WatchHub` that owns it. */
 interface Hub {
   readonly history: History;
@@ -31,6 +33,8 @@ export class Watch {
   #due: number[] | null = null;
   /** True if the registry may have recorded an event about itself since the last `take`. */
   #hasClusterNews = false;
+  /** The services whose claims may have changed since the last `takeClaimNews`. */
+  #claimNews: Set<string> | null = null;
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
 
@@ -105,9 +109,21 @@ export class Watch {
     this.#notify();
   }
 
+  /** Wakes the watch, so that it looks at the claims on a service. */
+  claimsChanged(service: string): void {
+    this.#claimNews = (this.#claimNews ?? new Set<string>()).add(service);
+    this.#notify();
+  }
+
+  takeClaimNews(): Iterable<string> {
+    const news = this.#claimNews ?? noNews;
+    this.#claimNews = null;
+    return news;
+  }
+
   /** Wakes the watch if it has events to deliver. */
   wake(): void {
-    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews) this.#notify();
+    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews || this.#claimNews) this.#notify();
   }
 
   /**

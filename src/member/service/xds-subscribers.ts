@@ -18,7 +18,7 @@ interface Subscription {
 }
 
 /**
- * Tells the xDS streams of a member which services have changed, in any region. Each service has one watch, which all
+ * Tells the xDS streams of a member which services or claims have changed, in any region. Each service has one watch, which all
  * streams share.
  */
 export class XdsSubscribers {
@@ -114,6 +114,7 @@ export class XdsSubscribers {
       const subscribers = new Set<Subscriber>();
       subscription = { watch: this.#watch([service], { isShared: true }), subscribers };
       this.#subscriptions.set(service, subscription);
+      this.#hub.followClaims(subscription.watch);
       this.#onChanges(subscription.watch, (error) => {
         for (const each of subscribers) {
           if (error) each.failed(error);
@@ -148,6 +149,7 @@ export class XdsSubscribers {
       try {
         watch.moveTo(this.#hub.history.recent.lastRevision);
         void watch.take();
+        watch.takeClaimNews();
       } catch (error) {
         return notify(error);
       }

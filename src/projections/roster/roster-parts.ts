@@ -2,6 +2,7 @@
 
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import type { RosterPart } from '../../shared/replicated/machine.ts';
+import type { KeptClaims } from './kept-claims.ts';
 import type { Roster } from './roster.ts';
 import { linesOf } from './stored-rosters.ts';
 
@@ -14,6 +15,9 @@ const itemsPerPart = 250;
 const maxItemsOfService = 1_000;
 const maxBytesOfPart = 512 * 1024;
 
+/** This many lines of claims usually take 60 KB. A part takes at most twice as many. */
+export const claimLinesPerPart = 400;
+
 export function countParts(byService: ByService): number {
   let items = 0;
   for (const rosters of byService.values()) items += Math.min(itemsPerPart, countItems(rosters));
@@ -22,6 +26,12 @@ export function countParts(byService: ByService): number {
 
 export function isInPart(service: string, { part, parts }: Pick<RosterPart, 'part' | 'parts'>): boolean {
   return (hashOfText(service) >>> 0) % parts === part;
+}
+
+/** Returns the test for the services that a member takes over from a part. */
+export function coverageOf(part: RosterPart, isUnchanged: (service: string) => boolean): (service: string) => boolean {
+  const omitted = new Set(part.omitted);
+  return (service) => isInPart(service, part) && !omitted.has(service) && isUnchanged(service);
 }
 
 /** @returns `null` if even the names of the part's services do not fit */
@@ -39,6 +49,17 @@ export function encodePart(byService: ByService, part: number, parts: number): R
     } else if (encoded.omitted.push(service) > itemsPerPart) return null;
   }
   return encoded;
+}
+
+/** Adds the claims of the part's services. A service whose claims do not fit is omitted. */
+export function withClaimLines(part: RosterPart, claims: Pick<KeptClaims, 'services' | 'linesOf'>): RosterPart {
+  const [lines, omitted]: [string[], string[]] = [[], []];
+  for (const service of claims.services()) {
+    const own = isInPart(service, part) ? claims.linesOf(service) : [];
+    if (lines.length + own.length > 2 * claimLinesPerPart) omitted.push(service);
+    else lines.push(...own.map((line) => JSON.stringify(line)));
+  }
+  return { ...part, lines: [...part.lines, ...lines], omitted: [...part.omitted, ...omitted] };
 }
 
 function countItems(rosters: readonly Roster[]): number {

@@ -95,7 +95,7 @@ export class CommandExecutor<Reader = unknown> {
   readonly copies: Copies = new Copies(this);
   /** Catches the errors of the projection and the journals. */
   readonly guard = new ReportGuard();
-  /** Only the reports read the projection. No result of a command may depend on it. */
+  /** Only reports and lookups read the projection. No result of a command may depend on it. */
   readonly projection: Projection & Reader;
   /** The revisions of the last changes. They are `null` without the capability `lastChanges`. */
   changes: LastChanges | null = null;
@@ -117,7 +117,7 @@ export class CommandExecutor<Reader = unknown> {
     supportedLevel: number,
   ) {
     this.#catalog = catalog;
-    this.projection = createProjection({ catalog, guard: this.guard, position: this });
+    this.projection = createProjection({ catalog, copies: this.copies, guard: this.guard, position: this });
     this.locks = new Locks(this, this.keys, catalog);
     this.nodeInvitations = new NodeInvitationTable(this.tokens, catalog, this.locks.sessions);
     this.routine = new RoutineChanges(this, catalog, () => ({ actor: this.#actor, reason: this.#reason }));

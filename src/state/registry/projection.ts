@@ -5,10 +5,12 @@ import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent, RosterPart } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import type { ReadonlyCopies } from './sources/copies.ts';
 
 /**
- * Data that is derived from the events of the state machine, and that its snapshots store. The rosters implement this
- * interface. Only the reports read a projection: no result of a command may depend on it, and its errors must not stop one.
+ * Data that is derived from the events of the state machine, and that its snapshots store. The rosters and the kept
+ * claims implement this interface. Only reports and lookups read a projection: no result of a command may depend on it, and
+ * its errors must not stop one.
  */
 export interface Projection {
   /** Members with different digests at the same log index have different projections. */
@@ -57,10 +59,11 @@ export interface Projection {
 /** What a projection may read of its state machine. The catalog is a live object, which changes as entries are applied. */
 export interface ProjectionHost {
   readonly catalog: ReadonlyCatalog;
+  readonly copies: ReadonlyCopies;
   /** Takes the errors of the projection. */
   readonly guard: ReportGuard;
   /** The present feature level decides what a snapshot may store. */
-  readonly position: { readonly has: Capabilities };
+  readonly position: { readonly has: Capabilities; readonly revision: number; readonly wallMs: number };
 }
 
 /** Creates the empty projection of a new state machine. `Reader` is the interface through which the reports read it. */

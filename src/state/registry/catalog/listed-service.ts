@@ -77,6 +77,7 @@ export class ListedService implements Peers {
   /** An environment has an entry only while it has an instance. */
   readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
   #furtherEnvironments = 0;
+  #healthyWithoutEnvironment = 0;
   readonly #tags = new ValueCounts();
   readonly #indexes: LazyIndexes;
   readonly #parts: CatalogParts;
@@ -159,6 +160,11 @@ export class ListedService implements Peers {
   /** The number of separate environments and previews in which the service has an instance. */
   get furtherEnvironments(): number {
     return this.#furtherEnvironments;
+  }
+
+  /** The number of instances for which `isHealthyWithoutEnvironment` holds. */
+  get healthyWithoutEnvironment(): number {
+    return this.#healthyWithoutEnvironment;
   }
 
   /** The number of instances in each status, without those of previews. */
@@ -244,6 +250,7 @@ export class ListedService implements Peers {
       counts.up += up;
       counts.unknown += unknown;
     }
+    if (!metadata.environment) this.#healthyWithoutEnvironment += up + unknown;
     this.#versions.raise(version, up + unknown);
     (this.#profiles.get(text) as ProfileUse).rows += up + unknown;
   }
@@ -257,7 +264,7 @@ export class ListedService implements Peers {
     if (before.registration !== after.registration) {
       this.#count(after, 1);
       this.#count(before, -1);
-    } else if (before.status !== after.status) {
+    } else if (before.status !== after.status || before.presumed !== after.presumed) {
       this.#countStatus(after, 1);
       this.#countStatus(before, -1);
     }
@@ -345,10 +352,12 @@ export class ListedService implements Peers {
     return differing;
   }
 
-  #countStatus({ status, registration }: Row, change: 1 | -1): void {
+  #countStatus(row: Row, change: 1 | -1): void {
+    const { status, registration } = row;
     this.#counts[status] += change;
     const { environment } = registration.metadata;
     if (environment !== undefined) this.#countIn(environment, status, change);
+    else if (isHealthyWithoutEnvironment(row)) this.#healthyWithoutEnvironment += change;
     this.#node = null;
     this.#summary = null;
   }
@@ -496,5 +505,10 @@ null as unknown as keyof CatalogConditions satisfies
   | 'environment'
   | 'version'
   | 'metadata';
+
+/** Returns whether an instance claims its service for production without naming that environment. */
+export function isHealthyWithoutEnvironment({ registration, status, presumed }: InstanceHeader): boolean {
+  return registration.metadata.environment === undefined && status !== 'unhealthy' && presumed !== 'unhealthy';
+}
 
 const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);

@@ -1,0 +1,213 @@
+/*
+ * An environment claims a service while it has an instance of it, which the catalog shows. This file keeps the claims that
+ * outlast their instances, so that an outage moves no calls to another environment (docs/environments-reference.md):
+ *
+ * - Production keeps its claim from the moment that `claim-rules.ts` names, for as long as it has a roster.
+ * - A preview keeps its claim for an hour if its last instance has crashed or expired.
+ * - `expect` with the number 0 ends either claim.
+ *
+ * The file also notes each beginning and end of a claim that can change the result of a lookup. A service with only one
+ * environment has no such change. Everything depends on the log alone, so all members agree.
+ */
+
+import { isPreview } from '../../shared/replicated/environment-names.ts';
+import type { EventHeader, InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
+import { isHealthyWithoutEnvironment, type ListedService } from '../../state/registry/catalog/listed-service.ts';
+import type { ProjectionHost } from '../../state/registry/projection.ts';
+import { earnsClaim, hasEarnedClaim, isOfProduction } from './claim-rules.ts';
+import { ClaimTable } from './claim-table.ts';
+import { isLoss, isRemoval } from './observations.ts';
+import { lapseMs, memoryMs, type Roster } from './roster.ts';
+import { type ClaimChange, type ClaimLine, checkClaimLine, type KeptClaim } from './stored-claims.ts';
+
+/** A change is noted for this long. Consul's index falls by a few when an end is forgotten, so that takes longer. */
+const changeMemoryMs = 24 * lapseMs;
+const productionEndMemoryMs = 52 * memoryMs;
+
+const noServices: readonly string[] = [];
+
+export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'changes' | 'takeChangedServices'>;
+
+export class KeptClaims {
+  readonly #kept = new ClaimTable<KeptClaim>();
+  readonly #changes = new ClaimTable<ClaimChange>();
+  /** The claims that do not depend on a listed instance, by service and environment. */
+  readonly kept = this.#kept.byService;
+  readonly changes = this.#changes.byService;
+  readonly #changedServices = new Set<string>();
+  readonly #host: ProjectionHost;
+  readonly #rostersOf: (service: string) => readonly Roster[];
+  /** No claim ends after this time. */
+  #latestEndMs = 0;
+
+  constructor(host: ProjectionHost, rostersOf: (service: string) => readonly Roster[]) {
+    this.#host = host;
+    this.#rostersOf = rostersOf;
+  }
+
+  get digest(): number {
+    return this.#kept.digest + this.#changes.digest;
+  }
+
+  get size(): number {
+    return this.#kept.size + this.#changes.size;
+  }
+
+  /** Returns the services whose claims may have changed since the last call. */
+  takeChangedServices(): readonly string[] {
+    if (this.#changedServices.size === 0) return noServices;
+    const services = [...this.#changedServices];
+    this.#changedServices.clear();
+    return services;
+  }
+
+  /** Takes the event of a local instance. The catalog must have the change already, and the rosters must not have it yet. */
+  take(event: RegistryEvent, header: EventHeader): void {
+    const { instance, previous, atMs } = header;
+    const { name, metadata } = instance.registration;
+    const { environment } = metadata;
+    const hasLeft = isRemoval(header);
+    if (environment && isPreview(environment)) {
+      const wasLast = hasLeft && !this.#host.catalog.service(name)?.sizeIn(environment);
+      if (wasLast && isLoss(event)) this.#keep(name, environment, atMs + lapseMs);
+      else this.#kept.delete(name, environment);
+    } else if (!this.#isKeptWithRoster(name)) {
+      const departure = hasLeft && environment === 'production' ? (isLoss(event) ? 'lost' : 'stopped') : undefined;
+      if (earnsClaim(this.#rostersOf(name), atMs, departure)) this.#keep(name, 'production');
+    }
+    const before = groupOf(hasLeft ? (previous ?? instance) : previous);
+    const after = hasLeft ? undefined : groupOf(instance);
+    if (before === after) return;
+    const listed = this.#host.catalog.service(name);
+    if (before && sizeOfGroup(listed, before) === 0) this.#noteChange(name, claimantOf(before), header.revision);
+    if (after && sizeOfGroup(listed, after) === 1) this.#noteChange(name, claimantOf(after), header.revision);
+  }
+
+  #isKeptWithRoster(service: string): boolean {
+    const claim = this.#kept.get(service, 'production');
+    return claim !== undefined && claim.untilMs === undefined;
+  }
+
+  #keep(service: string, environment: Environment, untilMs?: number): void {
+    // Whole seconds let a mass failure end with few searches of the table.
+    this.#add({ service, claim: 'kept', environment, untilMs: untilMs && roundedUp(untilMs, 1_000) });
+  }
+
+  #add(claim: KeptClaim): void {
+    this.#kept.set(claim);
+    this.#latestEndMs = Math.max(this.#latestEndMs, claim.untilMs ?? 0);
+  }
+
+  /** Ends a kept claim, if there is one. */
+  end(service: string, environment: Environment): void {
+    if (this.#kept.delete(service, environment)) this.#noteEnd(service, environment);
+  }
+
+  /** Call this when the rosters of a service were replaced. A claim that has lost its roster in that way gets an hour. */
+  reseeded(service: string, nowMs: number): void {
+    if (this.#isKeptWithRoster(service) && !this.#rostersOf(service).some(isOfProduction))
+      this.#keep(service, 'production', nowMs + lapseMs);
+  }
+
+  /** Call this before the events of each new time. */
+  pass(nowMs: number): void {
+    // An end far in the future came from a leader whose clock was ahead, and must not last until then.
+    const latestMs = nowMs + 2 * lapseMs;
+    if (this.#latestEndMs > latestMs) {
+      this.#latestEndMs = latestMs;
+      for (const { service, environment, untilMs = 0 } of [...this.#kept.timed])
+        if (untilMs > latestMs) this.#keep(service, environment, nowMs + lapseMs);
+    }
+    if (this.#kept.isDue(nowMs))
+      for (const { service, environment } of this.#kept.takeEnded(nowMs)) this.#noteEnd(service, environment);
+    if (this.#changes.isDue(nowMs)) this.#changes.takeEnded(nowMs);
+  }
+
+  #noteEnd(service: string, environment: Environment): void {
+    if (!this.#host.catalog.service(service)?.sizeIn(environment)) this.#noteChange(service, environment, undefined);
+  }
+
+  /** @param eventRevision is `undefined` if the claim has ended without an event */
+  #noteChange(service: string, environment: Environment, eventRevision: number | undefined): void {
+    if (!this.#isListedOutside(service, environment)) return;
+    const { position } = this.#host;
+    const known = this.#changes.get(service, environment);
+    const hasEnded = eventRevision === undefined;
+    // Without the capability, a restart would lose the count, and members of an older release would not have it.
+    const ends = (known?.ends ?? 0) + Number(hasEnded && position.has.keptClaims);
+    const keptMs = ends > 0 && environment === 'production' ? productionEndMemoryMs : changeMemoryMs;
+    this.#changes.set({
+      service,
+      claim: 'changed',
+      environment,
+      untilMs: roundedUp(position.wallMs + keptMs, lapseMs),
+      revision: eventRevision ?? known?.revision ?? 0,
+      endedAfter: hasEnded ? position.revision : (known?.endedAfter ?? 0),
+      ends,
+    });
+    this.#changedServices.add(service);
+  }
+
+  /** Returns whether any region has an instance that the claim of an environment could hide. */
+  #isListedOutside(service: string, environment: Environment): boolean {
+    const { catalog, copies } = this.#host;
+    if (hasInstanceOutside(catalog.service(service), environment)) return true;
+    for (const [, each] of copies.all()) if (hasInstanceOutside(each.service(service), environment)) return true;
+    return false;
+  }
+
+  /** The services that have a line. */
+  services(): Set<string> {
+    return new Set([...this.kept.keys(), ...this.changes.keys()]);
+  }
+
+  linesOf(service: string): ClaimLine[] {
+    return [...this.#kept.entriesOf(service), ...this.#changes.entriesOf(service)];
+  }
+
+  /** Makes room for the lines of another member. */
+  forget(service: string): void {
+    for (const { claim, environment } of this.linesOf(service))
+      (claim === 'kept' ? this.#kept : this.#changes).delete(service, environment);
+    this.#changedServices.add(service);
+  }
+
+  /** @throws Error if the line is invalid */
+  restore(line: ClaimLine): void {
+    checkClaimLine(line);
+    if (line.claim === 'kept') this.#add(line);
+    else this.#changes.set(line);
+    this.#changedServices.add(line.service);
+  }
+
+  /** Derives production's claim from rosters that came without the lines of claims. */
+  deriveFromRosters(service: string): void {
+    if (this.#isKeptWithRoster(service) || !hasEarnedClaim(this.#rostersOf(service))) return;
+    this.#keep(service, 'production');
+    this.#changedServices.add(service);
+  }
+}
+
+/** The instances of one group begin a claim with the first of them, and end it with the last. */
+type Group = Environment | 'unlabelled';
+
+function groupOf(instance: InstanceHeader | null): Group | undefined {
+  if (!instance) return undefined;
+  return isHealthyWithoutEnvironment(instance) ? 'unlabelled' : instance.registration.metadata.environment;
+}
+
+function sizeOfGroup(listed: ListedService | undefined, group: Group): number {
+  return (group === 'unlabelled' ? listed?.healthyWithoutEnvironment : listed?.sizeIn(group)) ?? 0;
+}
+
+const claimantOf = (group: Group): Environment => (group === 'unlabelled' ? 'production' : group);
+
+function hasInstanceOutside(listed: ListedService | undefined, environment: Environment): boolean {
+  if (!listed) return false;
+  if (environment !== 'production') return listed.size > listed.sizeIn(environment);
+  return listed.furtherEnvironments + listed.sizeIn('staging') + listed.sizeIn('development') > 0;
+}
+
+const roundedUp = (timeMs: number, stepMs: number): number => Math.ceil(timeMs / stepMs) * stepMs;
