@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { restTransport } from '../../client/rest/rest-member.ts';
+import { startedByDevFlag } from '../options/member-flags.ts';
 import { DevJournal, type JournalLine, type StatusObservation } from './dev-journal.ts';
 import type { PlannedMember } from './dev-plan.ts';
 import { type DevMember, DevProcess } from './dev-process.ts';
@@ -36,7 +37,7 @@ export class DevCluster {
     this.members = plan.map(
       (member) =>
         new DevProcess(
-          { ...member, commandLine: ['serve', ...member.serveArguments] },
+          { ...member, commandLine: ['serve', ...member.serveArguments, startedByDevFlag] },
           {
             ended: (id, how, restartMs) =>
               this.#note(this.#journal.ended(id, `${how}; restarting it in ${restartMs / 1_000} s`, performance.now())),

@@ -9,7 +9,11 @@ import { devDirectory, secretFileIn } from '../../server/config/secret-files.ts'
 import { usageError } from '../terminal/exit-codes.ts';
 import type { MemberFlags } from './config-option.ts';
 
+/** With this hidden flag, `dev` tells its members that their cluster has no real production. */
+export const startedByDevFlag = '--started-by-dev';
+
 export interface ServeFlags {
+  readonly startedByDev?: boolean;
   readonly config?: string;
   readonly exitWithParent?: boolean;
   readonly [option: string]: string | boolean | undefined;

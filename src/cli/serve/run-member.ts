@@ -47,7 +47,13 @@ export async function runMember(
 
   void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
-  const starting = start(options, config, logger, isFromSetup || isInDataDir(flags, options)).then((member) => {
+  const isStartedByDev = flags.startedByDev === true;
+  const starting = start(
+    { ...options, isStartedByDev },
+    config,
+    logger,
+    isFromSetup || isInDataDir(flags, options),
+  ).then((member) => {
     logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
     const { dataDir, storage } = options;
     if (storage === 'disk' && isOpenToOthers(dataDir)) {

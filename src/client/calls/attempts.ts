@@ -348,10 +348,11 @@ class CallProgress<Result> {
   }
 
   buildOptions(timeoutMs: number): CallOptions {
-    // A gateway passes on the address of its own client.
-    const { requestId, source } = this.options as ServedOptions;
+    // A gateway passes on the address of its own client, and the environment of that client's host.
+    const { requestId, source, visibility } = this.options as ServedOptions;
     const { authToken, stop } = this;
-    return { requestId: sendable(requestId), authToken, signal: stop, ...(source && { source }), timeoutMs };
+    const passedOn = { ...(source && { source }), ...(visibility?.ofAgent && { visibility }) };
+    return { requestId: sendable(requestId), authToken, signal: stop, ...passedOn, timeoutMs };
   }
 
   /** Returns the result of the call if this error shows that an earlier attempt has succeeded. */

@@ -1,5 +1,5 @@
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
-import type { ClusterWatchQuery, WatchOptions } from '../../shared/model/service.ts';
+import type { ClusterWatchQuery, ServedOptions, WatchOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
@@ -170,9 +170,14 @@ export class Watches {
     let delivered: readonly StreamedEvent[] | null = [];
     try {
       if (!known.isProven) await this.#members.prove(known, { timeoutMs: attemptMs, signal: end.signal });
-      const { consistency } = options;
+      // A gateway passes on the environment of its client's host.
+      const { consistency, visibility } = options as ServedOptions;
       const common = { requestId: sendable(options.requestId), authToken, signal: end.signal };
-      const events = known.member.watch(position.query, { consistency, ...common });
+      const events = known.member.watch(position.query, {
+        consistency,
+        ...common,
+        ...(visibility?.ofAgent && { visibility }),
+      });
       for await (const event of events) {
         cancelTimer();
         if (isFirst) this.#members.worked(known);

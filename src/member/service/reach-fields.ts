@@ -7,8 +7,8 @@ import { RecentMap } from '../../shared/base/recent-map.ts';
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Caller } from '../../shared/model/selector/caller.ts';
 import { isWithin, placedOf, reachOf } from '../../shared/model/selector/reach.ts';
-import type { Traffic } from '../../shared/model/selector/selector.ts';
-import { callerOf } from '../../shared/model/visibility.ts';
+import type { Traffic } from '../../shared/model/selector/traffic.ts';
+import { callerOf, inventoryCallerOf } from '../../shared/model/visibility.ts';
 import type { Visibility } from '../../shared/replicated/queries/visible-filter.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -23,8 +23,13 @@ export function sharingOf({ settings }: Context): 'all' | 'development' | undefi
 
 /** Returns the facts for a lookup of DNS, xDS or Consul's API, to which the members' default environment applies. */
 export function trafficOf(context: Context, claims: readonly string[], visibility: Visibility | undefined): Traffic {
-  const caller = callerOf(visibility, context.settings.defaultEnvironment);
-  return { caller, claims, sharesUnlabelled: sharingOf(context) === 'all' };
+  const { defaultEnvironment } = context.settings;
+  return {
+    caller: callerOf(visibility, defaultEnvironment),
+    inventoryCaller: inventoryCallerOf(visibility, defaultEnvironment),
+    claims,
+    sharing: sharingOf(context),
+  };
 }
 
 /** The record of a removed instance has a status of its own. */
@@ -50,7 +55,7 @@ export function reachFieldsFor(
   claims: readonly string[],
   visibility: Visibility | undefined,
 ): AddReachFields {
-  const [caller, sharing] = [callerOf(visibility) ?? 'all', sharingOf(context)];
+  const [caller, sharing] = [callerOf(visibility), sharingOf(context)];
   if (caller === 'plain' && !sharing && claims.every((each) => each === 'production')) return unchanged;
   if (copies.count * bytesPerCopy > processBudget.records) [copies.count, copies.byFacts] = [0, new RecentMap(1_024)];
   const key = `${caller} ${sharing} ${claims.join()}`;

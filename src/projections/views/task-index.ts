@@ -40,6 +40,9 @@ interface Indexed {
   readonly offers: readonly Offer[];
 }
 
+/** Returns those of a service's instances that the caller of a search reaches. */
+type ReachedOf = (service: string, instances: readonly Instance[]) => readonly Instance[];
+
 /**
  * A full-text index that ranks the services that are up by how well they fit a task, with BM25. It is brought up to
  * date with the catalog only when somebody searches.
@@ -129,7 +132,11 @@ export class TaskIndex {
    * Returns one instance of each of the best matching services. The instance is up, and is draining only if all other
    * matching instances are draining too.
    */
-  *finding(catalog: ReadonlyCatalog, { task, limit, ...filter }: CapabilityQuery): Sliced<Instance[]> {
+  *finding(
+    catalog: ReadonlyCatalog,
+    { task, limit, ...filter }: CapabilityQuery,
+    reachedOf: ReachedOf = (_name, instances) => instances,
+  ): Sliced<Instance[]> {
     const scores = yield* this.#scoring(task);
     const scoreOf = ({ registration }: Instance) => scores.get(offerIdOf(registration)) ?? 0;
     const isBetter = (one: Instance, other: Instance) =>
@@ -143,7 +150,7 @@ export class TaskIndex {
       if (seen.has(name)) continue;
       seen.add(name);
       let best: Instance | undefined;
-      for (const instance of yield* catalog.selectingOf(name, filter)) {
+      for (const instance of reachedOf(name, yield* catalog.selectingOf(name, filter))) {
         if (rankOf(instance) !== never && scoreOf(instance) > 0 && (!best || isBetter(instance, best))) best = instance;
         if (slice.isOver()) yield;
       }

@@ -22,11 +22,12 @@ interface Waiting extends ServiceLookup {
   resolve(result: ServiceLookupResult | Promise<ServiceLookupResult>): void;
 }
 
-/** The lookups of one token and one consistency. */
+/** The lookups of one token, one host's environment and one consistency. */
 interface Line {
   readonly id: string;
   readonly authToken: CallOptions['authToken'];
   readonly consistency: Consistency | undefined;
+  readonly visibility: ServedOptions['visibility'];
   readonly waiting: Map<string, Waiting>;
   calls: number;
   isScheduled: boolean;
@@ -59,11 +60,20 @@ export class LookupBatches {
     return result;
   }
 
-  #lineOf({ authToken, consistency }: ServedOptions): Line {
-    const id = `${consistency === 'stale'}${authToken === undefined ? '' : ` ${authToken}`}`;
+  #lineOf({ authToken, consistency, visibility }: ServedOptions): Line {
+    const id = `${consistency === 'stale'} ${visibility?.ofAgent}${authToken === undefined ? '' : ` ${authToken}`}`;
     let line = this.#lines.get(id);
     if (!line) {
-      line = { id, authToken, consistency, waiting: new Map(), calls: 0, isScheduled: false, timer: undefined };
+      line = {
+        id,
+        authToken,
+        consistency,
+        visibility,
+        waiting: new Map(),
+        calls: 0,
+        isScheduled: false,
+        timer: undefined,
+      };
       this.#lines.set(id, line);
     }
     return line;
@@ -100,14 +110,14 @@ export class LookupBatches {
   }
 
   async #send(line: Line, batch: readonly Waiting[]): Promise<void> {
-    const { authToken, consistency } = line;
+    const { authToken, consistency, visibility } = line;
     let open = batch;
     line.calls++;
     try {
       // A member omits the last results if the response would become too long.
       while (open[0]) {
         const lookups = open.map(({ name, filter }) => ({ name, filter: toFilter(filter) }));
-        const options = { authToken, requestId: open[0].requestId };
+        const options = { authToken, visibility, requestId: open[0].requestId };
         const { results } = await this.#call<GetServicesResponse>('GetServices', { lookups, consistency }, options);
         if (results.length === 0) throw new Error('A member returned no result for a batch of lookups.');
         for (const [position, result] of results.entries()) open[position]?.resolve(result);

@@ -19,7 +19,7 @@ export type Filter = (object: unknown) => boolean;
 
 export type Operator = '==' | 'contains' | 'is empty';
 
-interface Comparison {
+export interface Comparison {
   readonly kind: 'comparison';
   readonly selector: readonly string[];
   readonly operator: Operator;

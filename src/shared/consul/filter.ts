@@ -1,5 +1,6 @@
 import type { RegistryError } from '../replicated/errors.ts';
 import {
+  type Comparison,
   type Condition,
   combine,
   compare,
@@ -13,7 +14,7 @@ import {
   type Shape,
 } from './filter-conditions.ts';
 
-export type { Filter, Shape };
+export type { Comparison, Filter, Shape };
 
 /** This limits the work of a read, because each comparison of a filter runs for each instance. */
 export const maxFilterComparisons = 500;
@@ -25,6 +26,20 @@ const syntax = 'Use ==, !=, in, contains and "is empty", with and, or, not and p
 
 /** Parses Consul's filter language, except for regular expressions and quantifiers. @throws RegistryError `invalid_parameter` */
 export function parseFilter(text: string, shape: Shape): Filter {
+  return compile(shape, parseCondition(text, shape));
+}
+
+/** Lists the comparisons of a filter. Each has `isNegated` set if the filter asks for its opposite. */
+export function comparisonsIn(text: string, shape: Shape): Comparison[] {
+  const listed = (condition: Condition, isNegated: boolean): Comparison[] => {
+    if (condition.kind === 'comparison') return [{ ...condition, isNegated: condition.isNegated !== isNegated }];
+    if (condition.kind === 'not') return listed(condition.operand, !isNegated);
+    return condition.operands.flatMap((operand) => listed(operand, isNegated));
+  };
+  return listed(parseCondition(text, shape), false);
+}
+
+function parseCondition(text: string, shape: Shape): Condition {
   const tokens: string[] = [];
   for (token.lastIndex = 0; token.lastIndex < text.length; ) {
     const at = token.lastIndex;
@@ -36,7 +51,7 @@ export function parseFilter(text: string, shape: Shape): Filter {
   const condition = parser.alternatives(0);
   if (tokens.length > 0) throw parser.unexpected();
   const comparisons = countComparisons(condition);
-  if (comparisons <= maxFilterComparisons) return compile(shape, condition);
+  if (comparisons <= maxFilterComparisons) return condition;
   throw invalidFilter(
     `It has ${comparisons} comparisons, and the limit is ${maxFilterComparisons}. A list of values for one field counts as one comparison, so write such a list as (A == "x" or A == "y"), or split the filter.`,
   );

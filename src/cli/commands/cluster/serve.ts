@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { configVariable, optionTable } from '../../../server/config/option-table.ts';
-import { flagOf, type ServeFlags } from '../../options/member-flags.ts';
+import { flagOf, type ServeFlags, startedByDevFlag } from '../../options/member-flags.ts';
 import { runMember } from '../../serve/run-member.ts';
 import { exitWithParentFlag } from '../../terminal/stop-signals.ts';
 
@@ -12,7 +12,8 @@ export function addServeCommand(program: Command): void {
       'Runs one member of a cluster until SIGTERM or Ctrl+C. It writes its log to standard output: readable lines to a terminal, and JSON lines to a pipe or a file.',
     )
     .option('--config <FILE>', `JSON or YAML file with options [${configVariable}]`)
-    .addOption(new Option(exitWithParentFlag).hideHelp());
+    .addOption(new Option(exitWithParentFlag).hideHelp())
+    .addOption(new Option(startedByDevFlag).hideHelp());
   for (const spec of optionTable) command.addOption(flagOf(spec).helpGroup(`${spec.section}:`));
   command
     .addHelpText(

@@ -1,5 +1,7 @@
 import { hash } from 'node:crypto';
 import { checksum } from '../../../consensus/log-encoding/checksum.ts';
+import { memoize } from '../../../shared/base/memoize.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 
 /*
  * An ETag is compared only with other ETags of the same URL (RFC 9110, 8.8), so a short checksum of the query is enough.
@@ -19,6 +21,23 @@ export function entityTag(revision: number, question: readonly unknown[] | numbe
 
 export function checksumOfQuestion(question: readonly unknown[]): number {
   return checksum(JSON.stringify(question));
+}
+
+const checksumOfReach = memoize(
+  new WeakMap<InstanceRecord, number>(),
+  ({ claims, shared_with, caller }: InstanceRecord) => checksumOfQuestion([claims, shared_with, caller]),
+);
+
+/**
+ * Adds the fields `claims`, `shared_with` and `caller` to the checksum of a query. They decide which instances a caller gets,
+ * and differ between callers and over time at the same revision.
+ */
+export function withReach(question: readonly unknown[] | number, records: readonly InstanceRecord[]): number {
+  let sum = typeof question === 'number' ? question : checksumOfQuestion(question);
+  for (const record of records)
+    if (record.claims ?? record.shared_with ?? record.caller)
+      sum = (Math.imul(sum, 31) + checksumOfReach(record)) >>> 0;
+  return sum;
 }
 
 /**

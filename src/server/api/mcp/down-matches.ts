@@ -12,7 +12,7 @@ import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { searchedTextOf } from '../../../shared/search/searched-text.ts';
 import { fitOf, weightedTermsOf } from '../../../shared/search/terms.ts';
-import { operations } from '../operations.ts';
+import { findReached } from '../traffic-lookup.ts';
 import { latestRemovals, oneOfEachService } from './lookups.ts';
 import type { McpReader } from './reader.ts';
 import { cut, cutName, failingCheckOf, type ToolOutput } from './results.ts';
@@ -45,8 +45,8 @@ export async function downMatches(
   const fitting = await processScheduler.inSlices(ranking(task, candidates.values(), running), reader);
   const matches: ToolOutput[] = [];
   for (const record of fitting.slice(0, maxLookups)) {
-    const up = await reader.run(operations.list, { ...filter, services: [record.name], status: 'up', limit: 1 });
-    if (up.value.total > 0) continue;
+    const { reached } = await findReached(reader, { name: record.name, filter: { ...filter, status: 'up' } });
+    if (reached.length > 0) continue;
     const removal = record.status === 'down' ? removals.get(record.name) : undefined;
     matches.push({
       service: record.name,

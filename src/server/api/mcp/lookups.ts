@@ -6,15 +6,16 @@
 import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { cursorAfter } from '../../../shared/model/queries/cursor.ts';
-import type { ServiceSummary } from '../../../shared/model/service.ts';
+import type { CapabilityQuery, ServiceSummary } from '../../../shared/model/service.ts';
 import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
-import { allEnvironments, isFurther } from '../../../shared/replicated/environment-names.ts';
+import { allEnvironments, isFurther, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
 import { maxIdCharacters } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { operations } from '../operations.ts';
+import { findReached, refusalOf } from '../traffic-lookup.ts';
 import type { McpReader } from './reader.ts';
 
 const maxRecordsPerRead = 200;
@@ -109,6 +110,16 @@ export async function notRegistered(
     `No instance of service '${name}' is registered${regionsPhraseOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,
     { details: { similar_service: await similarService(reader, name) } },
   );
+}
+
+/** Explains an empty search by task, if the best service for the task runs in an environment that the caller does not reach. */
+export async function refusalOfSearch(reader: McpReader, query: CapabilityQuery): Promise<string | undefined> {
+  for (const environment of query.environment ? [] : standardEnvironments.toReversed()) {
+    const [best] = (await reader.run(operations.capabilities, { ...query, environment, limit: 1 })).value;
+    const refusal = best && refusalOf(await findReached(reader, { name: best.name, filter: {} }));
+    if (refusal) return refusal;
+  }
+  return undefined;
 }
 
 /** Lets a tool return its main result although the registry is too busy for a read that only adds to that result. */

@@ -8,6 +8,7 @@ import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/r
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { operations } from '../operations.ts';
+import { findReached } from '../traffic-lookup.ts';
 import type { McpReader } from './reader.ts';
 import { listOf, maxItems, type ToolOutput } from './results.ts';
 
@@ -16,7 +17,7 @@ export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>)
 }
 
 /**
- * Names the other regions in which a matching instance of a service is up, the nearest region first.
+ * Names the other regions in which a matching instance that the caller reaches is up, the nearest region first.
  * @returns `undefined` if there is no such region, or if the lookup already covered all regions
  */
 export async function otherRegions(
@@ -26,7 +27,8 @@ export async function otherRegions(
 ): Promise<ToolOutput | undefined> {
   if (datacenterOf(asked) === allDatacenters) return undefined;
   const filter = { ...asked, datacenter: allDatacenters } as const;
-  const copies = (await orNone(() => reader.run(operations.instances, { name, filter }))).filter(isTakenAsUp);
+  const reading = async () => ({ value: (await findReached(reader, { name, filter })).reached });
+  const copies = (await orNone(reading)).filter(isTakenAsUp);
   const counts = new Map<string, number>();
   for (const { datacenter = localDatacenter } of copies.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0))) {
     counts.set(datacenter, (counts.get(datacenter) ?? 0) + 1);
@@ -52,7 +54,7 @@ export async function unsearchedRegions(reader: McpReader): Promise<ToolOutput |
 }
 
 /** The read only adds to a result, so it may fail: the registry can be busy, or run a release without sources or regions. */
-async function orNone<T>(read: () => Eventually<ReadResponse<readonly T[]>>): Promise<readonly T[]> {
+async function orNone<T>(read: () => Eventually<Pick<ReadResponse<readonly T[]>, 'value'>>): Promise<readonly T[]> {
   try {
     return (await read()).value;
   } catch (error) {

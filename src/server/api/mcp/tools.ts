@@ -17,7 +17,7 @@ import { serviceName } from '../../../shared/replicated/validation/registration-
 import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import { operations } from '../operations.ts';
 import { downMatches } from './down-matches.ts';
-import { notRegistered, ownersOf, summariesOf, unlessUnavailable } from './lookups.ts';
+import { notRegistered, ownersOf, refusalOfSearch, summariesOf, unlessUnavailable } from './lookups.ts';
 import { changeOf, clusterEventOf, explanationOf } from './past.ts';
 import { readProblems } from './problems.ts';
 import type { McpReader } from './reader.ts';
@@ -95,9 +95,11 @@ export const tools: readonly AgentTool[] = [
       const query = { ...input, interface: usual ?? input.interface, limit: defaultCapabilityLimit };
       const { value } = await reader.run(operations.capabilities, query);
       const down = (await unlessUnavailable(downMatches(reader, query, value))) ?? [];
+      const refusal = value.length === 0 && (await unlessUnavailable(refusalOfSearch(reader, query)));
       const hints = [
         value.length === 0 &&
           'No running service matches. Choose from list_services, try fewer filters, or see list_changes for failures.',
+        refusal,
         down.length > 0 &&
           'The services in down also fit the task, but have no instance that is up. Call why for the cause.',
       ].filter(Boolean);

@@ -9,8 +9,8 @@ import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-
 import { isInEnvironment } from '../../../shared/replicated/queries/tags.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { isPreRelease } from '../../../shared/search/rank.ts';
-import { operations } from '../operations.ts';
 import { stopping } from '../stopping.ts';
+import { findReached, refusalOf } from '../traffic-lookup.ts';
 import { similarService } from './lookups.ts';
 import type { McpReader } from './reader.ts';
 import { copyAgeOf, otherRegions } from './regions.ts';
@@ -25,13 +25,16 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
   const isChosenRegion = chosen && wanted.datacenter === nearestDatacenter;
   const datacenter = isChosenRegion ? chosen.datacenter : wanted.datacenter;
   const filter = { ...(datacenter && { datacenter }), ...including(wanted.environment) };
-  const found = await reader.run(operations.instances, { name, filter });
+  const { found, reached } = await findReached(reader, { name, filter });
   const { value: all } = found;
-  const present = all.filter(({ metadata }) => isInEnvironment(metadata, wanted.environment));
+  const present = (wanted.environment ? all : reached).filter(({ metadata }) =>
+    isInEnvironment(metadata, wanted.environment),
+  );
   const counts = { ...versionsOf(present), ...copyAgeOf(found) };
   if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...counts };
   const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };
-  if (all.length > 0) return { ...waiting, hint: hintFor(present, wanted) };
+  if (all.length > 0)
+    return { ...waiting, hint: (!wanted.environment && refusalOf({ found, reached })) || hintFor(present, wanted) };
   return {
     ...waiting,
     similar_service: await similarService(reader, name),
@@ -54,13 +57,13 @@ async function instanceThatIsUp(
   const isNearest = wanted.datacenter === nearestDatacenter;
   const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
   const untilMs = performance.now() + timeoutMs;
-  for (let found = await reader.run(operations.instances, query); ; ) {
-    const running = meantByName(found.value).filter(isTakenAsUp);
+  for (let result = await findReached(reader, query); ; ) {
+    const running = meantByName(result.reached).filter(isTakenAsUp);
     const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
     const waitMs = Math.floor(untilMs - performance.now());
     if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
     if (reader.signal.aborted) throw stopping();
-    found = await reader.run(operations.instances, query, { longPoll: { after: found.revision, waitMs } });
+    result = await findReached(reader, query, { longPoll: { after: result.found.revision, waitMs } });
   }
 }
 

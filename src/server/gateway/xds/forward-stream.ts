@@ -2,6 +2,7 @@ import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { unescape as percentDecoded } from 'node:querystring';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { maxResponseBytes } from '../../../client/grpc/channel.ts';
+import { environmentHeader } from '../../../shared/listeners/agent-protocol.ts';
 import type { Exchange } from '../../api/grpc/calls.ts';
 import { MessageReader, withPrefix } from '../../api/grpc/protocol/message-reader.ts';
 import type { ServerCall } from '../../api/grpc/protocol/server-call.ts';
@@ -24,7 +25,7 @@ const causedByClient: ReadonlySet<number> = new Set([
  */
 export async function forwardStream(exchange: Exchange, members: MemberChoice): Promise<void> {
   const { call, stream: client } = exchange;
-  const authorization = client.header('authorization');
+  const [authorization, environment] = [client.header('authorization'), client.header(environmentHeader)];
   const upstream = await members.open({
     ':method': 'POST',
     ':path': client.head.path,
@@ -32,6 +33,7 @@ export async function forwardStream(exchange: Exchange, members: MemberChoice): 
     te: 'trailers',
     [requestIdHeader]: call.arrival.requestId,
     ...(authorization !== undefined && { authorization }),
+    ...(environment !== undefined && { [environmentHeader]: environment }),
   });
   const { address, stream } = upstream;
   const cancel = () => {
