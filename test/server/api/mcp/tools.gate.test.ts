@@ -109,12 +109,16 @@ test('lists every service once over several pages, with the problems first', asy
   expect(await ask('cluster_status')).toMatchObject({ problems_omitted: 181 });
 });
 
-test('names a service as down only if no instance that meets the filters is up', async () => {
+test('names a service as down only if no instance that the caller reaches and that meets the filters is up', async () => {
   await register('mailer', { environment: 'production' });
   await registry.advance(30_000);
   await register('mailer', { environment: 'staging' }, { id: 'mailer-2' });
   const { ask } = await connect();
-  expect((await ask('find_capability', { task: 'mailer' })).down).toBeUndefined();
+  expect((await ask('find_capability', { task: 'mailer', environment: 'staging' })).down).toBeUndefined();
+  expect(await ask('find_capability', { task: 'mailer' })).toMatchObject({
+    services: [],
+    down: [{ service: 'mailer' }],
+  });
   const inProduction = await ask('find_capability', { task: 'mailer', environment: 'production' });
   expect(inProduction.down).toMatchObject([{ service: 'mailer' }]);
 });

@@ -44,10 +44,10 @@ async function read(path: string, token?: string, url = apis.url): Promise<numbe
 }
 
 test('each way finds a further environment only by its name', async () => {
-  for (const { title, ask, returnsOne, choosesItself } of ways.all) {
+  for (const { title, ask, isInventory, choosesItself } of ways.all) {
     const unnamed = ask({ service: 'web', region: 'local' }) ?? ask({ service: 'web', region: 'nearest' });
     const found = numbersIn(await unnamed);
-    expect(found, title).toEqual(returnsOne ? [expect.toBeOneOf([0, 1])] : [0, 1]);
+    expect(found, title).toEqual(isInventory ? [0, 1] : [0]);
     const asked = { service: 'web', environment: 'staging-qa' };
     const named = ask({ ...asked, region: 'local' }) ?? ask({ ...asked, region: 'nearest' });
     // A caller that chooses among the results of a bare name has named nothing.
@@ -107,13 +107,13 @@ test('the history shows all environments', async () => {
   expect(await read('history?service=web')).toEqual([0, 1, 2, 3, 4]);
 });
 
-test("a token's only environment is its default in Consul's API and xDS, if it is a further one", async () => {
+test("a token's only environment is its caller's in Consul's API and xDS", async () => {
   const tokenFor = (name: string, ...environments: string[]) =>
     apis.secured.create(name, { write: ['*'], environments });
   const [staging, preview] = [await tokenFor('old', 'staging'), await tokenFor('ann', 'ann-on-staging-qa')];
   const several = await tokenFor('all-staging', 'staging-*');
-  expect(await read('health/service/web', staging)).toEqual([0, 1]);
-  expect(await read('health/service/web', several)).toEqual([0, 1]);
+  expect(await read('health/service/web', staging)).toEqual([1]);
+  expect(await read('health/service/web', several)).toEqual([0]);
   expect(await read('health/service/web', preview)).toEqual([4]);
   expect(await read('health/service/mail', preview)).toEqual([2]);
   expect(await read('health/service/web?tag=production', preview)).toEqual([0]);
@@ -122,7 +122,7 @@ test("a token's only environment is its default in Consul's API and xDS, if it i
   expect(numbersIn((await stream.next()).resources)).toEqual([4]);
   stream.stream.end();
   // The responses for the tokens are cached by now.
-  expect(await read('health/service/web')).toEqual([0, 1]);
+  expect(await read('health/service/web')).toEqual([0]);
 });
 
 test("a member's default environment can be a further one, and then its services are in Consul's list", async () => {

@@ -96,6 +96,8 @@ describe.each([undefined, 'production'])('with the default environment %s', (def
     const hasDefault = ['dns', 'xds', 'consul'].includes(way.through) && (!asked.environment || way.choosesItself);
     const isSelected = ({ service, environment, tags, version, number }: Planned) => {
       if (hasDefault && defaultEnvironment && environment && environment !== defaultEnvironment) return false;
+      // Production claims both services, `moved` through its healthy instances without an environment.
+      if (!way.isInventory && !asked.environment && environment === 'staging') return false;
       const standsIn = !way.isNative && !environment && tags.includes(asked.environment ?? '');
       const isPlainTag = !way.isNative && service === 'moved' && environment !== 'staging' && tags.includes('leader');
       return (

@@ -213,10 +213,9 @@ test.each([{}, { 'default-environment': 'prod' }])("Consul's words and tags with
   }
   for (const labels of ['prod.test', 'production.a.test'])
     expect(numbersIn(await dns.find(`${labels}.db.service.consul`)), labels).toEqual([3]);
-  // A part of a tag with dots opens no environment, so the default still hides staging.
-  const hasDefault = 'default-environment' in flags;
-  expect(numbersIn(await get('health/service/db?tag=a.test'))).toEqual(hasDefault ? [3] : [3, 6]);
-  expect(numbersIn(await dns.find('a.test.db.service.consul'))).toEqual(hasDefault ? [3] : [3, 6]);
+  // A part of a tag with dots opens no environment, so the caller stays in production.
+  expect(numbersIn(await get('health/service/db?tag=a.test'))).toEqual([3]);
+  expect(numbersIn(await dns.find('a.test.db.service.consul'))).toEqual([3]);
   expect(numbersIn(await get('health/service/db?tag=non.prod&tag=staging'))).toEqual([6]);
   await running.putToConsul('service/register', { Name: 'test.db', Address: '10.0.0.9', Tags: ['staging'] });
   expect(numbersIn(await get('query/test.db/execute'))).toEqual([9]);

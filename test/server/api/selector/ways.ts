@@ -27,6 +27,8 @@ export interface Way {
   readonly returnsOne?: true;
   /** The caller reads the instances that a bare name finds, and chooses among them. */
   readonly choosesItself?: true;
+  /** The way lists all standard environments, and not only the instances that the caller reaches. */
+  readonly isInventory?: true;
 }
 
 /** The instances of these tests have the addresses `10.0.0.N`. Returns each N that a response contains. */
@@ -100,6 +102,7 @@ export async function openWays(member: Member, url: string) {
     consul: {
       'health with ?tag': { ask: (asked) => (asked.version ? null : health(asked, byTags(asked))) },
       'the catalog with ?tag': {
+        isInventory: true,
         ask: (asked) =>
           asked.version ? null : get(`catalog/service/${asked.service}?dc=${asked.region}&${byTags(asked)}`),
       },
@@ -132,8 +135,13 @@ export async function openWays(member: Member, url: string) {
       },
     },
     prometheus: {
-      targets: { isNative: true, ask: (asked) => get(`sd/prometheus?name=${asked.service}&${filtersOf(asked)}`) },
+      targets: {
+        isNative: true,
+        isInventory: true,
+        ask: (asked) => get(`sd/prometheus?name=${asked.service}&${filtersOf(asked)}`),
+      },
       labels: {
+        isInventory: true,
         isNative: true,
         ask({ service, region, environment, tag, version, leader }) {
           if (region === 'nearest' || version) return null;
@@ -162,7 +170,9 @@ export async function openWays(member: Member, url: string) {
       },
     },
     clients: {
+      'the service in REST': { isNative: true, ask: (asked) => get(`services/${asked.service}?${filtersOf(asked)}`) },
       'the filters of REST': {
+        isInventory: true,
         isNative: true,
         ask: (asked) => get(`services/${asked.service}/instances?${filtersOf(asked)}`),
       },
