@@ -2,6 +2,7 @@
 
 import type { ProjectedState } from '../../src/projections/roster/projected-state.ts';
 import { isGone } from '../../src/projections/roster/roster.ts';
+import { placedOf } from '../../src/shared/model/selector/reach.ts';
 import { isServing } from '../../src/shared/replicated/conditions.ts';
 import { isPreview } from '../../src/shared/replicated/environment-names.ts';
 import { standsForNodes } from '../../src/shared/replicated/nodes/nodes.ts';
@@ -30,7 +31,15 @@ export function brokenRosterInvariants(state: ProjectedState): string[] {
         );
       }
     }
+    const healthy = [...service.headers()].filter((each) => placedOf(each.registration, each).claimsProduction);
+    const counted = service.healthyWithoutEnvironment + service.sizeIn('production');
+    assert(counted === healthy.length, 'The catalog counts the instances that claim production', service.name);
     assert(uncounted === 0, 'The rosters of a service count its serving instances', service.name);
+  }
+  for (const [name, claims] of state.rosters.claims.kept) {
+    const claim = claims.get('production');
+    const hasRoster = state.rosters.of(name).some(({ environment }) => environment === 'production');
+    assert(!claim || hasRoster || claim.untilMs !== undefined, "Production's claim has a roster or an end", name);
   }
   return broken;
 }

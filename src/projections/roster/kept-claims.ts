@@ -14,6 +14,7 @@ import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { EventHeader, InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { isHealthyWithoutEnvironment, type ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { ProjectionHost } from '../../state/registry/projection.ts';
 import { earnsClaim, hasEarnedClaim, isOfProduction } from './claim-rules.ts';
@@ -26,7 +27,7 @@ import { type ClaimChange, type ClaimLine, checkClaimLine, type KeptClaim } from
 const changeMemoryMs = 24 * lapseMs;
 const productionEndMemoryMs = 52 * memoryMs;
 
-const noServices: readonly string[] = [];
+const none: readonly never[] = [];
 
 export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'changes' | 'takeChangedServices'>;
 
@@ -57,7 +58,7 @@ export class KeptClaims {
 
   /** Returns the services whose claims may have changed since the last call. */
   takeChangedServices(): readonly string[] {
-    if (this.#changedServices.size === 0) return noServices;
+    if (this.#changedServices.size === 0) return none;
     const services = [...this.#changedServices];
     this.#changedServices.clear();
     return services;
@@ -65,7 +66,7 @@ export class KeptClaims {
 
   /** Takes the event of a local instance. The catalog must have the change already, and the rosters must not have it yet. */
   take(event: RegistryEvent, header: EventHeader): void {
-    const { instance, previous, atMs } = header;
+    const { instance, atMs } = header;
     const { name, metadata } = instance.registration;
     const { environment } = metadata;
     const hasLeft = isRemoval(header);
@@ -77,12 +78,15 @@ export class KeptClaims {
       const departure = hasLeft && environment === 'production' ? (isLoss(event) ? 'lost' : 'stopped') : undefined;
       if (earnsClaim(this.#rostersOf(name), atMs, departure)) this.#keep(name, 'production');
     }
-    const before = groupOf(hasLeft ? (previous ?? instance) : previous);
-    const after = hasLeft ? undefined : groupOf(instance);
-    if (before === after) return;
-    const listed = this.#host.catalog.service(name);
-    if (before && sizeOfGroup(listed, before) === 0) this.#noteChange(name, claimantOf(before), header.revision);
-    if (after && sizeOfGroup(listed, after) === 1) this.#noteChange(name, claimantOf(after), header.revision);
+    for (const claimant of changedClaimants(header, this.#host.catalog))
+      this.#noteChange(name, claimant, header.revision);
+  }
+
+  /** Takes the event of a copy. A copy claims only while it is listed, and only for the lookups that read its region. */
+  takeCopy(header: EventHeader): void {
+    const { name, datacenter = '' } = header.instance.registration;
+    for (const claimant of changedClaimants(header, this.#host.copies.of(datacenter)))
+      if (this.#isListedOutside(name, claimant)) this.#changedServices.add(name);
   }
 
   #isKeptWithRoster(service: string): boolean {
@@ -193,6 +197,18 @@ export class KeptClaims {
 /** The instances of one group begin a claim with the first of them, and end it with the last. */
 type Group = Environment | 'unlabelled';
 
+/** Returns the environments whose first instance an event has added to a catalog, or whose last one it has taken away. */
+function changedClaimants(header: EventHeader, catalog: ReadonlyCatalog | undefined): readonly Environment[] {
+  const { instance, previous } = header;
+  const before = groupOf(isRemoval(header) ? (previous ?? instance) : previous);
+  const after = isRemoval(header) ? undefined : groupOf(instance);
+  if (before === after) return none;
+  const listed = catalog?.service(instance.registration.name);
+  const ended = before && sizeOfGroup(listed, before) === 0 ? [before] : none;
+  const begun = after && sizeOfGroup(listed, after) === 1 ? [after] : none;
+  return [...ended, ...begun].map((group) => (group === 'unlabelled' ? 'production' : group));
+}
+
 function groupOf(instance: InstanceHeader | null): Group | undefined {
   if (!instance) return undefined;
   return isHealthyWithoutEnvironment(instance) ? 'unlabelled' : instance.registration.metadata.environment;
@@ -201,8 +217,6 @@ function groupOf(instance: InstanceHeader | null): Group | undefined {
 function sizeOfGroup(listed: ListedService | undefined, group: Group): number {
   return (group === 'unlabelled' ? listed?.healthyWithoutEnvironment : listed?.sizeIn(group)) ?? 0;
 }
-
-const claimantOf = (group: Group): Environment => (group === 'unlabelled' ? 'production' : group);
 
 function hasInstanceOutside(listed: ListedService | undefined, environment: Environment): boolean {
   if (!listed) return false;

@@ -76,6 +76,10 @@ class RosterProjection extends Rosters implements Projection {
     return super.take(event, header);
   }
 
+  takeCopy(header: EventHeader): void {
+    this.#host.guard.run('roster', () => this.claims.takeCopy(header));
+  }
+
   override expect(
     service: string,
     environment: Environment,

@@ -436,7 +436,10 @@ export class CommandExecutor<Reader = unknown> {
       this.projection.take(event, header);
       this.locks.sessions.instanceChanged(header);
       if (standsForNodes(name) && (type === 'deregistered' || type === 'expired')) this.#nodeRemoved(instance);
-    } else this.copies.note(header);
+    } else {
+      this.copies.note(header);
+      this.projection.takeCopy(header);
+    }
   }
 
   #nodeRemoved(header: InstanceHeader): void {

@@ -28,6 +28,8 @@ export interface Projection {
    * @param header the same event, in a form that can be read without parsing the registration
    */
   take(event: RegistryEvent, header: EventHeader): void;
+  /** Takes the event of a copy from a peer region. */
+  takeCopy(header: EventHeader): void;
   /** Takes the number of instances that an operator expects. */
   expect(service: string, environment: Environment, count: number, now: Pick<RegistryEvent, 'atMs' | 'revision'>): void;
 

@@ -76,6 +76,20 @@ test('a restored cluster keeps the events of the old cluster, and records the re
   expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
 });
 
+test("a restored cluster keeps production's claim on a service that was down", async () => {
+  await cluster.start();
+  const { registry } = cluster.member('a');
+  for (const environment of ['staging', 'production'])
+    await registry.register(record(environment, { metadata: { environment } }));
+  await registry.deregister({ name: 'svc', id: 'production' });
+  await save(await cluster.member('a').backUp());
+  await cluster.stop();
+  cluster = await restoredCluster('b');
+  await cluster.start();
+  for (const id of ids)
+    expect(await listOf(cluster.member(id))).toMatchObject([{ id: 'staging', claims: ['production', 'staging'] }]);
+});
+
 test('a restored token keeps the limit of what it reads', async () => {
   const [limit, hash] = [{ read_services: ['billing'], environments: ['staging'] }, 'a'.repeat(64)];
   await cluster.start();

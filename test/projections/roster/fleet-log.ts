@@ -205,7 +205,8 @@ export class FleetLog extends RandomLog {
       return this.#register({ ...mapped, version, interfaces, checks, compat, permanent: true });
     }
     const metadata = {
-      environment,
+      // An unlabelled instance has production's roster, but other rules for its claim.
+      ...((environment !== 'production' || this.#starts % 3 > 0) && { environment }),
       ...(name === 'users' && { dependencies: ['billing'], min_up: 2 }),
       ...(kind === 'worker' && { [serverKey]: `parent-${Math.floor(this.#starts / 4)}` }),
     };

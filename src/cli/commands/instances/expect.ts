@@ -1,4 +1,5 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { ExpectationResult } from '../../../shared/replicated/expectation.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
@@ -19,7 +20,8 @@ export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void 
     .description(
       'Sets the usual number of instances of a service, which ends the alarm for lost instances that you will not replace. ' +
         'If fewer instances serve than COUNT, the others count as failed after ten minutes. Later starts and stops change the number again, ' +
-        'so use the metadata key min_up for a lasting minimum. The command starts and stops nothing.',
+        'so use the metadata key min_up for a lasting minimum. The command starts and stops nothing. ' +
+        'The count 0 also ends the claim that production or a preview keeps after an outage, so that its callers can reach another environment.',
     )
     .option(
       '--environment <NAME>',
@@ -29,6 +31,7 @@ export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void 
     .addExamples(`
   $ chora-manifest expect billing 2
   $ chora-manifest expect billing 0 --environment staging
+  $ chora-manifest expect billing 0 --environment pr-12-on-staging
 `)
     .action((name: string, count: string, flags: ExpectFlags) =>
       expect(name, parseWholeNumber(count, 'COUNT', 0), flags, io),
@@ -47,6 +50,7 @@ async function expect(name: string, count: number, flags: ExpectFlags, io: Comma
 }
 
 function resultText({ name, environment, count, serving }: ExpectationResult): string {
+  if (isPreview(environment)) return `${environment} now claims ${name} only while it has an instance`;
   if (count === 0 && serving === 0) return `retired ${name} in ${environment}`;
   const stated = `expecting ${count} ${count === 1 ? 'instance' : 'instances'} of ${name} in ${environment}`;
   const surplus = serving > count ? '; instances that still serve in ten minutes count as usual again' : '';
