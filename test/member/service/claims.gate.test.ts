@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
+import { Observers } from '../../../src/member/observers.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
 import { lapseMs } from '../../../src/projections/roster/roster.ts';
 import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';
@@ -201,4 +202,39 @@ test('all members have the same claims and the same growing index, also after a 
   await expectEverywhere('staging');
   await done(at('c').update({ name: 'web', id: 'staging', version: '2.0.0' }));
   await expectEverywhere('staging');
+});
+
+test('a snapshot that ends a claim without a new revision wakes a subscriber of xDS and a view', async () => {
+  const cluster = new MemoryCluster({ snapshotEveryEntries: 2, keepEntries: 0 });
+  await cluster.start();
+  const end = new AbortController();
+  onTestFinished(() => {
+    end.abort();
+    return cluster.stop();
+  });
+  const leader = await cluster.leader();
+  const lagging = ids.find((id) => id !== leader) ?? '';
+  const [{ registry }, behind] = [cluster.member(leader), cluster.member(lagging).registry];
+  for (const each of ['staging', 'production'] as const) await registry.register(instanceIn(each, { permanent: true }));
+  await registry.deregister({ ...crash, id: 'production' });
+  const { revision } = await behind.list({});
+  const options = { signal: end.signal, consistency: 'stale' } as const;
+  const changed = vi.fn();
+  (await behind.compat.follow({ agent: 'test', changed, failed() {} }, options)).follow(new Set(['web']));
+  const seen: unknown[] = [];
+  void (async () => {
+    for await (const event of behind.watch({ services: ['web'], initial: true, grouped: true }, options))
+      if ('record' in event) seen.push(event.record.claims);
+  })();
+  await expect.poll(() => seen).toHaveLength(1);
+
+  for (const id of ids) cluster.network.cut(id, lagging);
+  const restored = vi.spyOn(Observers.prototype, 'restored');
+  onTestFinished(() => restored.mockRestore());
+  for (let entries = 0; entries < 30; entries++) await registry.expect({ name: 'web', count: 0 });
+  cluster.network.heal();
+  await expect.poll(() => seen, { timeout: 20_000 }).toEqual([['production', 'staging'], undefined]);
+  await expect.poll(() => changed).toHaveBeenCalledWith('web');
+  expect(restored).toHaveBeenCalled();
+  expect((await behind.list({})).revision).toBe(revision);
 });
