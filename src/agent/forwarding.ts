@@ -6,6 +6,7 @@ import { Forwarder } from './forward/forwarder.ts';
 import { FoundMembersFile, foundMembersPath } from './forward/found-members.ts';
 import { MemberPool, type PoolOptions } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
+import type { HostEnvironment } from './host-environment.ts';
 import type { MemberLink } from './member-link.ts';
 import { AnswerMemory } from './memory/answer-memory.ts';
 import { MemoryKeeper } from './memory/memory-keeper.ts';
@@ -13,6 +14,7 @@ import { memoryStoreAt } from './memory/memory-store.ts';
 
 export interface ForwardingOptions extends Pick<PoolOptions, 'urls' | 'ca' | 'facilities' | 'log'> {
   readonly nodeName: string;
+  readonly environment?: HostEnvironment | undefined;
   readonly dataDirectory: string;
   /** Returns the token for the requests of programs that send none. */
   readonly defaultToken: () => string | undefined;
@@ -41,16 +43,30 @@ export interface Forwarding {
 export function createForwarding(options: ForwardingOptions): Forwarding {
   const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, facilities, wallMs, log } = options;
   const file = new FoundMembersFile(foundMembersPath(dataDirectory), urls, log);
-  const pool = new MemberPool({ urls, ca, token: agentToken, facilities, log, onFound: (found) => file.save(found) });
+  const environment = options.environment?.ofLookups;
+  const pool = new MemberPool({
+    urls,
+    ca,
+    environment,
+    token: agentToken,
+    facilities,
+    log,
+    onFound: (found) => file.save(found),
+  });
   const failover = new Failover(pool, facilities);
   const memory = new AnswerMemory(facilities, wallMs, log, defaultToken, () => failover.cuts.latest);
   const shared = { pool, failover, memory, defaultToken, facilities, log };
-  const keeper = new MemoryKeeper({ ...shared, wallMs, store: memoryStoreAt(join(dataDirectory, 'answers')) });
+  const keeper = new MemoryKeeper({
+    ...shared,
+    wallMs,
+    store: memoryStoreAt(join(dataDirectory, 'answers'), environment),
+  });
+  const ofHttp = { ...shared, nodeName, environment: options.environment };
   return {
     link: ownLink(failover, agentToken),
-    http: new Forwarder({ ...shared, nodeName }),
+    http: new Forwarder(ofHttp),
     dns: new DnsResolver({ ...shared, settings: dnsSettings, limits: options.limits }),
-    containerHttp: new Forwarder({ ...shared, nodeName, defaultToken: () => undefined }),
+    containerHttp: new Forwarder({ ...ofHttp, defaultToken: () => undefined }),
     dnsWith(recursors) {
       const settings = () => {
         const own = dnsSettings();

@@ -23,7 +23,8 @@ import { unusableDirectory } from './start-check.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
 import { type RunningWatches, startWatches } from './watches.ts';
 
-export interface HostAgentOptions extends Pick<ForwardingOptions, 'urls' | 'ca' | 'dataDirectory' | 'log'> {
+export interface HostAgentOptions
+  extends Pick<ForwardingOptions, 'urls' | 'ca' | 'environment' | 'dataDirectory' | 'log'> {
   /** Returns the token from the agent's options, which has priority over the tokens in the files. */
   readonly token?: (() => string | undefined) | undefined;
   readonly config: AgentConfig;
@@ -52,7 +53,7 @@ const fixedSettings = {
 /**
  * The host agent: it serves `/v1/agent/…` for its host, and forwards all other requests to the members.
  *
- * - `forward/` passes requests on unchanged, so only the members implement DNS and Consul's API. Each kind of request
+ * - `forward/` passes requests on, so only the members implement DNS and Consul's API. Each kind of request
  *   has its own queue, so a flood of requests from a program on the host cannot delay the agent's heartbeats.
  * - `services/` runs the health checks of the host, and sends the whole state of an instance to a member with
  *   `PUT /v1/agent/hosted`. The member writes only what differs from the stored instance. The same request restores an
@@ -100,6 +101,7 @@ export class HostAgent {
       urls,
       ca,
       nodeName: config.nodeName,
+      environment: options.environment,
       dataDirectory,
       defaultToken,
       agentToken: () => token?.() || this.#config.tokens.agent || defaultToken(),
@@ -123,6 +125,7 @@ export class HostAgent {
       dataDirectory,
       config,
       token,
+      environment: options.environment?.ofServices,
       containers: options.containers,
       onReload,
       onLeave,

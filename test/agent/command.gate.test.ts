@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { followTokenFile } from '../../src/agent/token-file.ts';
 import { remoteCallerMark } from '../../src/shared/listeners/agent-protocol.ts';
 import { run } from '../cli/command-line.ts';
@@ -22,6 +22,30 @@ test.each([
   [['--token-file', '/no/such/file'], 'cannot be read (ENOENT)'],
 ])('the agent does not start with %j', async (args, text) => {
   expect(await run(['agent', ...args])).toMatchObject({ code: 2, err: expect.stringContaining(text) });
+});
+
+test.each([
+  ['MANIFEST_ENVIRONMENT', 'stagign', 'You may mean "staging"'],
+  ['MANIFEST_ENVIRONMENT', 'all', 'MANIFEST_ENVIRONMENT must be'],
+  ['MANIFEST_DEFAULT_ENVIRONMENT', 'al', 'can only be "all"'],
+])('neither a start nor a reload accepts %s=%s', async (name, value, text) => {
+  for (const args of [[], ['--dry-run'], ['--check-restart-of', `${process.pid}`]]) {
+    vi.stubEnv(name, value);
+    expect(await run(['agent', ...args])).toMatchObject({ code: 2, err: expect.stringContaining(text) });
+  }
+});
+
+test.each([
+  [{}, /^$/],
+  [{ MANIFEST_ENVIRONMENT: 'prod' }, /^Lookups .* stay in production\.$/],
+  [{ MANIFEST_ENVIRONMENT: 'Stage' }, /^Services .* in staging\.,Lookups .* stay in staging\.$/],
+  [{ MANIFEST_ENVIRONMENT: 'dev', MANIFEST_DEFAULT_ENVIRONMENT: 'all' }, /in development\.,Lookups .* find all/],
+  [{ MANIFEST_ENVIRONMENT: '' }, /^Warning: MANIFEST_ENVIRONMENT is empty[^,]*, so the host has no environment/],
+  [{ MANIFEST_DEFAULT_ENVIRONMENT: 'staging' }, /^Warning: .* set MANIFEST_ENVIRONMENT\.$/],
+])('a dry run says what the variables %j do', async (variables, expected) => {
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  const { code, out } = await run(['agent', '--node', 'web-4', '--dry-run']);
+  expect([code, String(out.match(/^.*environment.*$/gim) ?? '')]).toEqual([0, expect.stringMatching(expected)]);
 });
 
 test('a taken port names Consul as the likely cause', async () => {

@@ -19,7 +19,7 @@ import { bearer, type Reply } from './member-connection.ts';
 import { probeTickMs } from './member-pool.ts';
 import { recurse } from './recursors.ts';
 
-export interface DnsResolverOptions extends Omit<ForwarderOptions, 'nodeName'> {
+export interface DnsResolverOptions extends Omit<ForwarderOptions, 'nodeName' | 'environment'> {
   readonly log: AgentLog;
   /** Returns the current settings, which a reload can change. */
   readonly settings: () => Pick<AgentConfig, 'domain' | 'altDomain' | 'dnsConfig' | 'recursors'>;

@@ -2,16 +2,19 @@ import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { forwardingNodeHeader, lentTokenHeader } from '../../shared/listeners/agent-protocol.ts';
+import { environmentHeader, forwardingNodeHeader, lentTokenHeader } from '../../shared/listeners/agent-protocol.ts';
 import { hostedParameter } from '../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { HostEnvironment } from '../host-environment.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { fromMemory, hasIndexOf, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
 import type { Question } from '../memory/questions.ts';
+import { isClusterStatus, withAgentEnvironment } from './cluster-status.ts';
 import { type Failover, OutageError, type Plan } from './failover.ts';
 import { LockGuard, unconfirmedMs } from './lock-guard.ts';
 import { bearer, type Reply } from './member-connection.ts';
 import type { MemberPool } from './member-pool.ts';
+import { withHostEnvironment } from './registrations.ts';
 import { type RequestKind, withParameter } from './request-kinds.ts';
 
 /** A request of a program on the host. Its `Host` and `Origin` have been checked. */
@@ -35,6 +38,7 @@ export interface ForwarderOptions {
   readonly memory: AnswerMemory;
   readonly facilities: Facilities;
   readonly nodeName: string;
+  readonly environment?: HostEnvironment | undefined;
   /** Returns the token for requests that have none. */
   readonly defaultToken: () => string | undefined;
 }
@@ -61,14 +65,16 @@ export class Forwarder {
     this.#guard = new LockGuard(options.pool, options.facilities);
   }
 
-  /** @throws RegistryError `service_unavailable` or `outcome_unknown` */
+  /** @throws RegistryError `service_unavailable`, `outcome_unknown`, or `validation_error` for a registration */
   async forward(request: HostRequest): Promise<Reply> {
     const { kind } = request;
     try {
       if (kind.isRead && kind.isForKeys && !kind.query.has('stale')) return await this.#readKeys(request);
-      const question = httpQuestionOf(request.method, kind, request.token);
+      // An agent without an environment passes on that of its caller, such as another agent. Nobody else may get that answer.
+      const isShared = request.headers[environmentHeader] === undefined;
+      const question = isShared && httpQuestionOf(request.method, kind, request.token);
       if (question) return await this.#readOrRecall(request, question);
-      return await this.#options.failover.send(this.#planOf(request));
+      return await this.#pass(request);
     } catch (error) {
       if (!(error instanceof OutageError)) throw error;
       if (kind.isRead || !error.mayHaveHappened) throw new RegistryError('service_unavailable', error.message);
@@ -85,9 +91,17 @@ export class Forwarder {
         'A container can only read the registry through the host agent. Register it with the label manifest.service, and send other requests to the members.';
       throw new RegistryError('forbidden', message);
     }
-    return this.#options.failover.send(this.#planOf(request)).catch((error: unknown) => {
+    return this.#pass(request).catch((error: unknown) => {
       throw error instanceof OutageError ? new RegistryError('service_unavailable', error.message) : error;
     });
+  }
+
+  async #pass(request: HostRequest): Promise<Reply> {
+    const { failover, environment: { ofServices } = {} } = this.#options;
+    if (!ofServices) return failover.send(this.#planOf(request));
+    if (!isClusterStatus(request)) return failover.send(this.#planOf(withHostEnvironment(request, ofServices)));
+    const { 'accept-encoding': _, ...headers } = request.headers;
+    return withAgentEnvironment(await failover.send(this.#planOf({ ...request, headers })), ofServices);
   }
 
   #planOf({ method, target, kind, headers, body, token, isFromOwnPage, signal }: HostRequest): Plan {

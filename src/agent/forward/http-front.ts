@@ -46,6 +46,7 @@ const shortBodyBytes = 4 * 1024;
 /** The statuses of the agent's own errors, in Manifest's API and in Consul's. */
 const statuses: Partial<Record<RegistryError['code'], readonly [own: number, consul: number]>> = {
   invalid_parameter: [400, 400],
+  validation_error: [400, 400],
   forbidden: [403, 403],
   payload_too_large: [413, 413],
   rate_limit_exceeded: [429, 429],
@@ -269,11 +270,11 @@ export class HttpFront {
   #replyTo(thrown: unknown, { isConsul }: RequestKind): Reply {
     const isExpected = thrown instanceof RegistryError;
     if (!isExpected) this.#options.log.error({ err: thrown }, 'a request failed with an unexpected error');
-    const { code, message, retryable } = isExpected
+    const { code, message, field, retryable } = isExpected
       ? thrown
       : new RegistryError('internal_error', 'Unexpected error in the host agent. See its log.');
     const status = statuses[code]?.[Number(isConsul)] ?? 500;
-    const json = JSON.stringify({ error: code, message, request_id: randomUUID(), retryable });
+    const json = JSON.stringify({ error: code, message, field, request_id: randomUUID(), retryable });
     const headers = {
       'content-type': isConsul ? 'text/plain; charset=utf-8' : 'application/json; charset=utf-8',
       'x-content-type-options': 'nosniff',

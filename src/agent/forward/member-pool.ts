@@ -6,6 +6,7 @@ import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
+import type { LookupEnvironment } from '../host-environment.ts';
 import { MemberConnection } from './member-connection.ts';
 
 export type PoolMember = KnownMember<MemberConnection>;
@@ -24,6 +25,7 @@ export interface PoolOptions {
   /** The URLs of members, each without a slash at its end. */
   readonly urls: readonly string[];
   readonly ca?: CaSource;
+  readonly environment?: LookupEnvironment | undefined;
   /** Returns the token for the agent's own requests. */
   readonly token: () => string | undefined;
   readonly facilities: Facilities;
@@ -66,9 +68,9 @@ export class MemberPool {
   /** The latest time at which a member is known to have had a leader, and to have been in reach. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ urls, ca, token, facilities, log, onFound, connect }: PoolOptions) {
+  constructor({ urls, ca, environment, token, facilities, log, onFound, connect }: PoolOptions) {
     const transport: ClientTransport<MemberConnection> = {
-      connect: connect ?? ((address) => new MemberConnection(address, ca, facilities)),
+      connect: connect ?? ((address) => new MemberConnection(address, ca, facilities, environment)),
       addressOf: ({ rest_address }) => (parseUrl(rest_address) ? rest_address : ''),
       isLocal: (address) => isLoopbackUrl(address),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),

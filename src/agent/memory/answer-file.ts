@@ -1,6 +1,7 @@
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
+import type { LookupEnvironment } from '../host-environment.ts';
 import type { Answer } from './questions.ts';
 
 export interface SavedAnswer extends Answer {
@@ -19,8 +20,14 @@ export interface SavedAnswer extends Answer {
 const signature = Buffer.from('manifest answers 1\n');
 const headBytes = 12;
 
-/** Returns the answers up to the first damaged one. A missing file has none. */
-export async function readAnswers(file: string): Promise<{ answers: SavedAnswer[]; isDamaged: boolean }> {
+/**
+ * Returns the answers up to the first damaged one. A missing file has none. An answer that was given to another environment
+ * counts as expired, so that no caller gets it, and the agent asks its question again.
+ */
+export async function readAnswers(
+  file: string,
+  environment?: LookupEnvironment,
+): Promise<{ answers: SavedAnswer[]; isDamaged: boolean }> {
   const bytes = await readFile(file).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return signature;
     throw error;
@@ -32,17 +39,24 @@ export async function readAnswers(file: string): Promise<{ answers: SavedAnswer[
     const bodyAt = at + headBytes + bytes.readUInt32BE(at + 4);
     const end = bodyAt + bytes.readUInt32BE(at + 8);
     if (bodyAt === at + headBytes || crc32(bytes.subarray(at + 4, end)) !== bytes.readUInt32BE(at)) break;
-    const fields = JSON.parse(bytes.toString('utf8', at + headBytes, bodyAt));
-    answers.push({ ...fields, body: copyOf(bytes.subarray(bodyAt, end)) });
+    const { environment: givenTo, ...fields } = JSON.parse(bytes.toString('utf8', at + headBytes, bodyAt));
+    const answeredAtMs = givenTo === environment ? fields.answeredAtMs : 0;
+    answers.push({ ...fields, answeredAtMs, body: copyOf(bytes.subarray(bodyAt, end)) });
     at = end;
   }
   return { answers, isDamaged: at !== bytes.length };
 }
 
 /** Replaces the file in one step. Only its owner can read it. */
-export async function writeAnswers(file: string, answers: readonly SavedAnswer[]): Promise<void> {
+export async function writeAnswers(
+  file: string,
+  answers: readonly SavedAnswer[],
+  environment?: LookupEnvironment,
+): Promise<void> {
   const parts = answers.flatMap(({ key, status, headers, identity, answeredAtMs, askedAtMs, body }) => {
-    const fields = Buffer.from(JSON.stringify({ key, status, headers, identity, answeredAtMs, askedAtMs }));
+    const fields = Buffer.from(
+      JSON.stringify({ key, environment, status, headers, identity, answeredAtMs, askedAtMs }),
+    );
     const head = Buffer.concat([Buffer.alloc(headBytes), fields]);
     head.writeUInt32BE(fields.length, 4);
     head.writeUInt32BE(body.length, 8);

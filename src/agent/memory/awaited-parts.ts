@@ -18,25 +18,27 @@ import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Reply } from '../forward/member-connection.ts';
 import { parseObject } from '../json.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';
-import { serviceOf } from './known-service.ts';
-import { type Answer, provisional } from './questions.ts';
+import type { Get } from './known-service.ts';
+import { type Answer, provisional, serviceOf } from './questions.ts';
+import { environmentOfRecord, isReached, type MembersChoice, readChoice } from './reached-parts.ts';
+import { trafficLookupOf } from './traffic-lookups.ts';
 
 /** The agent waits no longer than this, whatever the `unhealthy_after` of an instance is. */
 const maxWaitMs = 5 * 60_000;
 
-/** Within this time, the lookups that lack the same parts share one read of the history. */
+/** Within this time, the lookups that lack the same parts share their further reads. */
 const sharedMs = 1_000;
 
 /** The history is read from this long before the cut, because the clocks of the host and the members can differ. */
 const clockMarginMs = 10 * 60_000;
 
 const historyBytes = 4 * 1024 * 1024;
+const instancesBytes = 16 * 1024 * 1024;
 
 /** Reads from the member that has given the fresh answer, with the token of the question. */
 export interface MemberReader {
   readonly token: string | undefined;
-  /** Returns `null` if the request fails. */
-  get(target: string, bufferBytes: number): Promise<Reply | null>;
+  readonly get: Get;
   askAgain(): Promise<Answer | null>;
 }
 
@@ -55,7 +57,8 @@ export class AwaitedParts {
   readonly #facilities: Facilities;
   readonly #wallMs: () => number;
   readonly #latestCut: () => ClientPartition | null;
-  readonly #shared = new Map<string, Promise<Absent>>();
+  readonly #histories = new Map<string, Promise<Absent>>();
+  readonly #choices = new Map<string, Promise<MembersChoice | null>>();
 
   constructor(facilities: Facilities, wallMs: () => number, latestCut: () => ClientPartition | null) {
     this.#facilities = facilities;
@@ -97,7 +100,12 @@ export class AwaitedParts {
     const isComplete = absent !== null && !absent.hasGap && Number.isFinite(old.confirmedAtMs);
     const isKept = ({ isOf }: Part): boolean =>
       isComplete || absent?.mentioned.some(isOf) ? Boolean(awaited?.some(isOf)) : nowMs < agentsDueAtMs(cut);
-    const kept = lostOf(oldParts, freshParts).filter(isKept);
+    const silent = lostOf(oldParts, freshParts).filter(isKept);
+    const past = absent?.mentioned ?? [];
+    // The members choose another environment only after a change in a second one, which a complete history shows.
+    const isSameChoice = isComplete && new Set(past.map(environmentOfRecord)).size <= 1;
+    const choice = silent.length === 0 || isSameChoice ? null : await this.#choice(target, reader);
+    const kept = choice ? silent.filter((part) => isReached(part, choice, past)) : silent;
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
     const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);
     const { 'x-total-count': _, ...headers } = { ...old.headers, ...fresh.headers };
@@ -109,13 +117,23 @@ export class AwaitedParts {
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
     for (const name of asked ? nativeNamesOf(asked.service) : []) search.append('service', name);
     const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
-    const shared = this.#shared.get(key);
-    if (shared) return shared;
     const cutWallMs = this.#wallMs() - (this.#facilities.monotonicMs() - cut.fromMs);
     search.set('since', new Date(cutWallMs - clockMarginMs).toISOString());
-    const reading = reader.get(`/v1/history?${search}`, historyBytes).then((reply) => absentIn(reply, cutWallMs));
-    this.#shared.set(key, reading);
-    this.#facilities.after(sharedMs, () => this.#shared.delete(key));
+    const read = async () => absentIn(await reader.get(`/v1/history?${search}`, historyBytes), cutWallMs);
+    return this.#share(this.#histories, key, read);
+  }
+
+  async #choice(target: string, { token = '', get }: MemberReader): Promise<MembersChoice | null> {
+    const lookup = trafficLookupOf(target);
+    return lookup && this.#share(this.#choices, `${target} ${token}`, () => readChoice(lookup, get, instancesBytes));
+  }
+
+  #share<T>(readings: Map<string, Promise<T>>, key: string, read: () => Promise<T>): Promise<T> {
+    const shared = readings.get(key);
+    if (shared) return shared;
+    const reading = read();
+    readings.set(key, reading);
+    this.#facilities.after(sharedMs, () => readings.delete(key));
     return reading;
   }
 }

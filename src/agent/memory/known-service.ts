@@ -1,22 +1,23 @@
 /**
  * A cluster with a new identity has either lost its data, or was recovered with it. Its empty result is true if it has
- * any instance of the service, whatever the tags, the environment and the health of that instance.
+ * any instance of the service that the caller reaches, whatever the tags and the health of that instance.
  */
 
-import querystring from 'node:querystring';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
-import { parseName } from '../../shared/listeners/dns-names.ts';
-import { readQuery } from '../../shared/listeners/dns-packets.ts';
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
+import { reachedRecords } from '../../shared/model/selector/reach.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
-import { isEmpty, type Question } from './questions.ts';
+import { readJson } from '../json.ts';
+import { type AskedService, type Question, serviceOf } from './questions.ts';
+import { trafficLookupOf } from './traffic-lookups.ts';
 
 /** A DNS query waits for these requests, and resolvers give up after 2 to 5 s. */
 const timeoutMs = 1_000;
 
-const servicePath = /^(?:\/v1\/(?:health\/(?:service|checks)|catalog\/service)|(?:\/v1)?\/services)\/([^/]+)/;
+/** Reads from a member with the token of a question. It returns `null` if the request fails. */
+export type Get = (target: string, bufferBytes: number) => Promise<Reply | null>;
 
 /**
  * Asks the question again if the member knows its service. The first result cannot be used, because the service may have
@@ -32,14 +33,26 @@ export async function askAgainIfKnown(
   const asked = serviceOf(target);
   if (!asked) return null;
   const get = readerAt(member, token, facilities);
-  const { service, datacenter } = asked;
-  const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
+  const listed = await listInstances(asked, get, bufferBytes);
+  // The records say who asks. The return of production's instances shows nothing about those of staging.
+  const known = trafficLookupOf(target)?.place.length === 0 ? reachedRecords(listed, 'plain') : listed;
+  return known.length > 0 ? get(target, bufferBytes) : null;
+}
+
+/** Returns the instances under the first of the service's native names that has any. A failed request counts as empty. */
+export async function listInstances(
+  { service, datacenter }: AskedService,
+  get: Get,
+  bufferBytes: number,
+  filter: Readonly<Record<string, string>> = {},
+): Promise<readonly InstanceRecord[]> {
+  const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }), ...filter });
   for (const name of nativeNamesOf(service)) {
-    const list = `/v1/services/${encodeURIComponent(name)}/instances?${search}`;
-    const listed = await get(list, bufferBytes);
-    if (listed?.status === 200 && !isEmpty(list, { ...listed, headers: {} })) return get(target, bufferBytes);
+    const reply = await get(`/v1/services/${encodeURIComponent(name)}/instances?${search}`, bufferBytes);
+    const records = reply?.status === 200 && readJson(reply.body);
+    if (Array.isArray(records) && records.length > 0) return records;
   }
-  return null;
+  return [];
 }
 
 /** Returns a function for further reads before the agent answers. They share one time limit, and a failed read gives `null`. */
@@ -47,7 +60,7 @@ export function readerAt(
   member: Pick<MemberConnection, 'send'>,
   token: string | undefined,
   facilities: Facilities,
-): (target: string, bufferBytes: number) => Promise<Reply | null> {
+): Get {
   const endsAtMs = facilities.monotonicMs() + timeoutMs;
   return async (target, bufferBytes) => {
     const ending = new Ending([], Math.max(1, endsAtMs - facilities.monotonicMs()), facilities);
@@ -61,20 +74,4 @@ export function readerAt(
       ending.release();
     }
   };
-}
-
-/** Returns `null` if the question is not about one service. */
-export function serviceOf(
-  target: string,
-): { readonly service: string; readonly datacenter?: string | undefined } | null {
-  const { pathname, searchParams } = new URL(target, 'http://member');
-  if (pathname === dnsQueryPath) {
-    const query = readQuery(Buffer.from(searchParams.get('dns') ?? '', 'base64url'), true);
-    // The agent does not know the name of the members' region, so it passes on any region that the name has.
-    const name = query && parseName(query.labels.slice(0, -1), '');
-    return name?.kind === 'service' ? name : null;
-  }
-  const [, service] = servicePath.exec(pathname) ?? [];
-  const datacenter = searchParams.get('dc') ?? searchParams.get('datacenter') ?? undefined;
-  return service === undefined ? null : { service: querystring.unescape(service), datacenter };
 }

@@ -8,7 +8,7 @@ import { memoryLimits } from './answer-memory.ts';
 import type { MemoryStore } from './memory-store.ts';
 import type { Question } from './questions.ts';
 
-export interface MemoryKeeperOptions extends Omit<ForwarderOptions, 'nodeName' | 'pool'> {
+export interface MemoryKeeperOptions extends Omit<ForwarderOptions, 'nodeName' | 'environment' | 'pool'> {
   readonly store: MemoryStore;
   readonly wallMs: () => number;
   readonly log: AgentLog;

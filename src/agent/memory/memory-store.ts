@@ -1,5 +1,6 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import type { ClientPartition } from '../../shared/model/client-partition.ts';
+import type { LookupEnvironment } from '../host-environment.ts';
 import { parseObject } from '../json.ts';
 import { readAnswers, type SavedAnswer, writeAnswers } from './answer-file.ts';
 
@@ -15,12 +16,12 @@ export interface MemoryStore {
 }
 
 /** The cut has a small file of its own, because it is written again and again while it lasts. */
-export function memoryStoreAt(file: string): MemoryStore {
+export function memoryStoreAt(file: string, environment: LookupEnvironment | undefined): MemoryStore {
   const cutFile = `${file}.cut`;
   return {
     file,
-    readAnswers: () => readAnswers(file),
-    writeAnswers: (answers) => writeAnswers(file, answers),
+    readAnswers: () => readAnswers(file, environment),
+    writeAnswers: (answers) => writeAnswers(file, answers, environment),
     async readCut() {
       const { fromMs, untilMs } = parseObject(await readFile(cutFile).catch(() => ''));
       return typeof fromMs === 'number' && typeof untilMs === 'number' ? { fromMs, untilMs } : null;

@@ -1,5 +1,8 @@
 import { createHash } from 'node:crypto';
+import querystring from 'node:querystring';
 import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
+import { parseName, type ServiceName } from '../../shared/listeners/dns-names.ts';
+import { readQuery } from '../../shared/listeners/dns-packets.ts';
 import { hasAnswers } from '../forward/dns-messages.ts';
 import { parseObject } from '../json.ts';
 
@@ -27,6 +30,25 @@ export function questionOf(target: string, token: string | undefined): Question 
 /** Returns the question of a saved key, or `null` if it was asked with a token, of which only the hash is known. */
 export function savedQuestionOf(key: string): Question | null {
   return key.startsWith(' ') ? questionOf(key.slice(1), undefined) : null;
+}
+
+/** Only a name in DNS has `conditions` and `id`. */
+export type AskedService = Pick<ServiceName, 'service' | 'datacenter' | 'conditions' | 'id'>;
+
+const servicePath = /^(?:\/v1\/(?:health\/(?:service|checks)|catalog\/service)|(?:\/v1)?\/services)\/([^/]+)/;
+
+/** Returns `null` if the question is not about one service. */
+export function serviceOf(target: string): AskedService | null {
+  const { pathname, searchParams } = new URL(target, 'http://member');
+  if (pathname === dnsQueryPath) {
+    const query = readQuery(Buffer.from(searchParams.get('dns') ?? '', 'base64url'), true);
+    // The agent does not know the name of the members' region, so it passes on any region that the name has.
+    const name = query && parseName(query.labels.slice(0, -1), '');
+    return name?.kind === 'service' ? name : null;
+  }
+  const [, service] = servicePath.exec(pathname) ?? [];
+  const datacenter = searchParams.get('dc') ?? searchParams.get('datacenter') ?? undefined;
+  return service === undefined ? null : { service: querystring.unescape(service), datacenter };
 }
 
 /** Whether a label of a DNS name, or the name or value of a parameter, can ask who leads a service. */

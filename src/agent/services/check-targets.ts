@@ -27,17 +27,17 @@ interface Traits {
 export function describeTargets(
   inventory: Inventory,
   id: string,
-  nodeAddress: string,
-  defaults: Pick<ServiceDefaults, 'hasOneIdPerAddress'>,
+  defaults: ServiceDefaults,
 ): Pick<HostedInstance, 'check_targets'> {
+  const { nodeAddress } = defaults;
   const service = inventory.service(id);
   if (!service || service.port === 0) return {};
-  const place = placeOf(service, nodeAddress);
+  const place = placeOf(service, defaults);
   const atPlace = inventory.record.services.filter(
     (each) =>
       each.port === service.port &&
       each.name.toLowerCase() === service.name.toLowerCase() &&
-      placeOf(each, nodeAddress) === place,
+      placeOf(each, defaults) === place,
   );
   if (atPlace.length > 1) {
     const own = traitsOf(inventory, service, nodeAddress);

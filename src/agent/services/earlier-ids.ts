@@ -4,7 +4,6 @@
  */
 
 import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
-import { environmentIn } from '../../shared/replicated/consul/meta.ts';
 import { serverKey } from '../../shared/replicated/drains/servers.ts';
 import type { OwnedService, ServiceWithChecks } from './definitions.ts';
 import { withRoomFor } from './further-environments.ts';
@@ -12,24 +11,28 @@ import type { Host } from './host.ts';
 import type { Inventory } from './inventory.ts';
 import { RefusalError } from './member-calls.ts';
 import { comesFrom } from './origins.ts';
-import { hostOf } from './service-defaults.ts';
+import { environmentOf, type HostSite, hostOf } from './service-defaults.ts';
 import type { ProcessEnd } from './slot.ts';
 
-/** Identifies the service, the environment, the address and the port. It stays the same when the node's address changes. */
-export function placeOf(service: OwnedService, nodeAddress: string): string {
-  const host = hostOf(service, nodeAddress);
-  const isOfNode = host === nodeAddress.toLowerCase();
-  return JSON.stringify([service.name.toLowerCase(), environmentIn(service.meta), isOfNode ? '' : host, service.port]);
+/** Identifies the service, the environment, the address and the port. It omits what the host gives, which can change. */
+export function placeOf(service: OwnedService, site: HostSite): string {
+  const [host, environment] = [hostOf(service, site.nodeAddress), environmentOf(service, site)];
+  return JSON.stringify([
+    service.name.toLowerCase(),
+    environment === site.environment ? null : environment,
+    host === site.nodeAddress.toLowerCase() ? '' : host,
+    service.port,
+  ]);
 }
 
 /**
  * Returns the services that a registration replaces, with the newest last. Files and containers keep their services, and so
  * do the marked workers of one server.
  */
-export function earlierIdsOf(inventory: Inventory, arriving: OwnedService, nodeAddress: string): OwnedService[] {
-  const place = placeOf(arriving, nodeAddress);
+export function earlierIdsOf(inventory: Inventory, arriving: OwnedService, site: HostSite): OwnedService[] {
+  const place = placeOf(arriving, site);
   const atPlace = inventory.record.services.filter(
-    (each) => each.port === arriving.port && placeOf(each, nodeAddress) === place,
+    (each) => each.port === arriving.port && placeOf(each, site) === place,
   );
   if (arriving.port === 0 || atPlace.some(({ id }) => id === arriving.id)) return [];
   const server = arriving.meta[serverKey];
@@ -37,16 +40,16 @@ export function earlierIdsOf(inventory: Inventory, arriving: OwnedService, nodeA
 }
 
 /** Returns the id of the newest service at a place that `endingsOf` has recorded. */
-export function findHeirAt(inventory: Inventory, place: string, nodeAddress: string): string | undefined {
-  return inventory.record.services.findLast((each) => placeOf(each, nodeAddress) === place)?.id;
+export function findHeirAt(inventory: Inventory, place: string, site: HostSite): string | undefined {
+  return inventory.record.services.findLast((each) => placeOf(each, site) === place)?.id;
 }
 
 /** Returns the end of each replaced service by its id. Only the newest was the process, so only its drain is inherited. */
-export function endingsOf(replaced: readonly OwnedService[], nodeAddress: string): ReadonlyMap<string, ProcessEnd> {
+export function endingsOf(replaced: readonly OwnedService[], site: HostSite): ReadonlyMap<string, ProcessEnd> {
   const reason = writeReason({ kind: 'replaced-by-new-id' });
   return new Map(
     replaced.map((each) => {
-      const heirAt = each === replaced.at(-1) ? placeOf(each, nodeAddress) : undefined;
+      const heirAt = each === replaced.at(-1) ? placeOf(each, site) : undefined;
       return [each.id, { service: each.body, reason, heirAt }];
     }),
   );
@@ -61,14 +64,14 @@ export async function registerService(
 ): Promise<void> {
   const { service } = given;
   const findEarlier = (inventory: Inventory) =>
-    host.defaults.hasOneIdPerAddress(service) ? earlierIdsOf(inventory, service, host.node.address) : [];
+    host.defaults.hasOneIdPerAddress(service) ? earlierIdsOf(inventory, service, host.defaults) : [];
   const allowed = new Set<string>();
   for (const { id } of findEarlier(host.inventory)) if (await mayRemove(host, caller, id)) allowed.add(id);
   await host.change(caller, service.id, (before) => {
     const earlier = findEarlier(before).filter(({ id }) => allowed.has(id) || host.access.isOwner(caller, id));
     const rest = earlier.reduce((inventory, { id }) => inventory.withoutService(id), before);
-    const next = withRoomFor(rest, service).withService(
-      { ...given, service: withSignOfLife(rest, service, host.node.address) },
+    const next = withRoomFor(rest, service, host.defaults).withService(
+      { ...given, service: withSignOfLife(rest, service, host.defaults) },
       keepsChecks,
     );
     const maintenance = earlier.at(-1)?.maintenance;
@@ -77,11 +80,11 @@ export async function registerService(
 }
 
 /** Nobody registers an earlier id again. So a program that does so beside a newer id shows that they are two processes. */
-function withSignOfLife(inventory: Inventory, arriving: OwnedService, nodeAddress: string): OwnedService {
+function withSignOfLife(inventory: Inventory, arriving: OwnedService, site: HostSite): OwnedService {
   const listed = inventory.service(arriving.id);
   if (!listed) return arriving;
   const isAtPlace = (each: OwnedService): boolean =>
-    each.port === arriving.port && placeOf(each, nodeAddress) === placeOf(arriving, nodeAddress);
+    each.port === arriving.port && placeOf(each, site) === placeOf(arriving, site);
   const runsBeside = listed.runsBesideNewerId || inventory.record.services.findLast(isAtPlace) !== listed;
   return runsBeside && isAtPlace(listed) ? { ...arriving, runsBesideNewerId: true } : arriving;
 }

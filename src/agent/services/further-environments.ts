@@ -2,33 +2,39 @@
 
 import { environmentKeyProblems } from '../../shared/model/consul/environment-keys.ts';
 import { environmentRefusalError } from '../../shared/model/environment-errors.ts';
-import { environmentIn } from '../../shared/replicated/consul/meta.ts';
 import { displacesPreview, refusalOfMove } from '../../shared/replicated/environment-refusals.ts';
 import type { OwnedService } from './definitions.ts';
 import type { Inventory } from './inventory.ts';
 import type { HostLog } from './problems.ts';
+import { environmentOf, type HostSite } from './service-defaults.ts';
 
 /**
  * Returns the inventory to which a program's registration is added. The members cannot tell such a registration from an
  * edited file or label, which they must accept.
  * @throws RegistryError if the id must not move to the environment of the service
  */
-export function withRoomFor(inventory: Inventory, { id, meta }: OwnedService): Inventory {
+export function withRoomFor(inventory: Inventory, service: OwnedService, site: HostSite): Inventory {
+  const { id } = service;
   const listed = inventory.service(id);
   if (!listed) return inventory;
-  const [from, to] = [environmentIn(listed.meta), environmentIn(meta)];
+  const [from, to] = [environmentOf(listed, site), environmentOf(service, site)];
   const refusal = refusalOfMove(listed, from, to);
   if (refusal) throw environmentRefusalError(refusal, to);
   return displacesPreview(from, to) ? inventory.withoutService(id) : inventory;
 }
 
 /** Whether a change replaces the service of a preview by one with the same name and id outside the previews. */
-export function takesIdOfPreview(inventory: Inventory, id: string, changed: (before: Inventory) => Inventory): boolean {
+export function takesIdOfPreview(
+  inventory: Inventory,
+  id: string,
+  changed: (before: Inventory) => Inventory,
+  site: HostSite,
+): boolean {
   const listed = inventory.service(id);
   if (!listed) return false;
   try {
     const next = inventory.allowing(changed(inventory), id).service(id);
-    return next?.name === listed.name && displacesPreview(environmentIn(listed.meta), environmentIn(next.meta));
+    return next?.name === listed.name && displacesPreview(environmentOf(listed, site), environmentOf(next, site));
   } catch {
     // The error could describe a service that the caller may not see.
     return false;

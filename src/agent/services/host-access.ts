@@ -9,6 +9,8 @@ import { nodeSlot } from './slot.ts';
 interface HostState {
   readonly config: HostConfig;
   readonly inventory: Inventory;
+  /** A token's rights depend on the environment, which a service can have from its host. */
+  readonly filled: Inventory;
   readonly node: HostNode;
 }
 
@@ -48,13 +50,13 @@ export class HostAccess {
   /** Returns a function that tells which services the caller may see. @throws RefusalError */
   async visibleTo(caller: string | undefined): Promise<(key: string) => boolean> {
     const mayRead = await this.callers.readableBy(this.tokenOfCaller(caller), this.#host.node.name);
-    return (key) => mayRead?.(this.#host.inventory.service(key) ?? null) || this.isOwner(caller, key);
+    return (key) => mayRead?.(this.#host.filled.service(key) ?? null) || this.isOwner(caller, key);
   }
 
   /** Returns the ids of the services that the caller may not see. An unknown token sees only its own. */
   async hiddenFrom(caller: string | undefined): Promise<readonly string[]> {
     const mayRead = await this.callers.readableBy(this.tokenOfCaller(caller), this.#host.node.name).catch(() => null);
-    const hidden = this.#host.inventory.record.services.filter((service) => !mayRead?.(service));
+    const hidden = this.#host.filled.record.services.filter((service) => !mayRead?.(service));
     return hidden.map(({ id }) => id).filter((id) => !this.isOwner(caller, id));
   }
 

@@ -15,7 +15,8 @@ import { type AgentRequest, type AgentResponse, errorResponse, json } from './re
 import { nodeSlot } from './slot.ts';
 import { DiskStore, type Store } from './store.ts';
 
-export interface HostServicesOptions extends Pick<HostParts, 'facilities' | 'log' | 'token' | 'findAddress'> {
+export interface HostServicesOptions
+  extends Pick<HostParts, 'facilities' | 'log' | 'token' | 'findAddress' | 'environment'> {
   readonly link: MemberLink;
   readonly dataDirectory: string;
   /** The configuration, with the final name and address of the node. */
@@ -40,11 +41,13 @@ export class HostServices {
   readonly #endpoints: readonly AgentEndpoint[];
 
   constructor(options: HostServicesOptions) {
-    const { link, facilities, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
+    const { link, facilities, log, dataDirectory, config, token, findAddress, environment, onReload, onLeave } =
+      options;
     const { store = new DiskStore(dataDirectory, log), probe = systemProbe(facilities) } = options;
     const members = new MemberCalls(link, facilities);
     const followsContainers = options.containers !== undefined;
-    const host = new Host({ members, facilities, log, store, probe, token, findAddress, followsContainers }, config);
+    const parts = { members, facilities, log, store, probe, token, findAddress, environment, followsContainers };
+    const host = new Host(parts, config);
     this.#follower = options.containers && new EngineFollower(options.containers, host, { facilities, log, probe });
     this.#host = host;
     this.#endpoints = [

@@ -46,7 +46,7 @@ export function addAgentCommand(program: Command, io: CommandIo): void {
     .command('agent')
     .summary("run the host agent, in place of Consul's agent")
     .description(
-      'Runs the host agent, which serves HTTP on 127.0.0.1:8500 and DNS on 127.0.0.1:8600 for the programs of this machine. It keeps their services registered, runs their checks, and forwards all other requests to the members. The settings client_addr and ports in the files choose other addresses. SIGHUP reads the files again, and SIGTERM deregisters nothing.',
+      'Runs the host agent, which serves HTTP on 127.0.0.1:8500 and DNS on 127.0.0.1:8600 for the programs of this machine. It keeps their services registered, runs their checks, and forwards all other requests to the members. The settings client_addr and ports in the files choose other addresses. MANIFEST_ENVIRONMENT puts the services and the lookups of the host into an environment. SIGHUP reads the files again, and SIGTERM deregisters nothing.',
     );
   for (const option of options) command.addOption(option);
   command

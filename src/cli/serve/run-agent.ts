@@ -9,6 +9,7 @@ import { systemPorts } from '../../agent/containers/listening-test.ts';
 import { SocketEngine } from '../../agent/containers/socket-engine.ts';
 import { EnrolledMachine } from '../../agent/enrolled-machine.ts';
 import { HostAgent, type HostAgentOptions } from '../../agent/host-agent.ts';
+import { environmentText, readHostEnvironment } from '../../agent/host-environment.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { addressAtStart } from '../../agent/own-address.ts';
 import { Inventory } from '../../agent/services/inventory.ts';
@@ -27,7 +28,6 @@ import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { literalProblem } from '../../shared/base/text/literal-text.ts';
 import { nodeNames } from '../../shared/replicated/nodes/nodes.ts';
-import { agentVariableWarning } from '../options/ignored-environment.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
@@ -58,8 +58,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   // The log needs the node's name, so the first warnings wait for it.
   const warnings: string[] = [];
   let warn = (text: string): void => void warnings.push(text);
-  const ofVariable = agentVariableWarning();
-  if (ofVariable) warn(ofVariable);
+  const environment = orUsageError('', () => readHostEnvironment(process.env, warn));
   const token = tokenOf(flags, (text) => warn(text));
   const report = { hasToken: token !== undefined };
   const config = await loadConfig(flags).catch((error: unknown) => {
@@ -78,6 +77,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     await checkStart(config, dataDirectory, createLogger('silent', {}, io)).catch(failStart);
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
     io.write(dryRunText({ ...config, address }, report) + (await takeoverText(dataDirectory, config)));
+    io.write(environmentText(environment));
     io.write(warnings.map((text) => `Warning: ${text}\n`).join(''));
     const found = containers && (await containerReport(containers.engine, { ...containers, nodeAddress: address }));
     if (found) io.write(found.text);
@@ -107,10 +107,14 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     for (const line of problemLines(read, report)) log.warn(line);
     return read;
   };
-  log.info({ version, pid: process.pid, members: urls }, 'starting');
+  log.info(
+    { version, pid: process.pid, members: urls, environment: environment.ofServices ?? environment.ofLookups },
+    'starting',
+  );
   const agent = new HostAgent({
     urls,
     ca,
+    environment,
     token,
     config: withProblemsLogged(config),
     readConfig: async () => withProblemsLogged(await loadConfig(flags)),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
+import { environmentVariables } from '../../agent/host-environment.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
@@ -29,6 +30,8 @@ export class InstalledAgent {
   /** The token waits here until the enrolment is stored, so that a repetition presents the same token. */
   readonly #pendingFile = join(this.directory, 'token.pending');
   readonly #hadData = entriesOf(this.dataDir).length > 0;
+  /** The first enrolment stores the environment of its command, and a later one keeps it. The dry run validates it. */
+  readonly #environment = (!this.isEnrolled && process.env.MANIFEST_ENVIRONMENT) || this.#stored.MANIFEST_ENVIRONMENT;
 
   /** @throws CommandError if the agent was configured in another way */
   constructor() {
@@ -66,7 +69,9 @@ export class InstalledAgent {
   /** The command that starts the agent as its unit would. It has no variable that may hold a secret. */
   get command(): readonly string[] {
     const variables = this.#variablesWith(this.#stored);
-    const shown = ['MANIFEST_URL', 'MANIFEST_CA_FILE', 'MANIFEST_AGENT_NODE'].filter((name) => variables[name]);
+    const shown = ['MANIFEST_URL', 'MANIFEST_CA_FILE', 'MANIFEST_AGENT_NODE', ...environmentVariables].filter(
+      (name) => variables[name],
+    );
     return this.service.command(
       this.#argumentsFor(variables),
       shown.map((name) => `${name}=${variables[name]}`),
@@ -95,7 +100,10 @@ export class InstalledAgent {
    */
   dryRun(): { readonly node: string; readonly services: readonly string[]; readonly report: string } {
     const { MANIFEST_AGENT_NODE: _enrolledName, ...stored } = this.#stored;
-    const variables = this.#variablesWith(stored);
+    const variables = this.#variablesWith({
+      ...stored,
+      ...(this.#environment && { MANIFEST_ENVIRONMENT: this.#environment }),
+    });
     const { ok, output } = this.service.run([...thisProgram, ...this.#argumentsFor(variables), '--dry-run'], variables);
     const node = /^node (\S+) at /.exec(output)?.[1];
     const canStart = ok || output.split('\n').includes(startsAnywayLine);
@@ -120,6 +128,7 @@ export class InstalledAgent {
       ...(ca ? [`MANIFEST_CA_FILE="${caFile}"`] : []),
       '# The token works only for this node, so the name must not follow a change of the host name.',
       `MANIFEST_AGENT_NODE=${node}`,
+      ...(this.#environment ? [`MANIFEST_ENVIRONMENT=${this.#environment}`] : []),
       `SETUP_OPTIONS="--token-file ${this.#tokenFile}"`,
     ]);
     const machine = machineOf(this.directory);

@@ -273,7 +273,9 @@ export class Members<M extends Reachable = RemoteMember> {
     const status = await this.#statusOf(through);
     // Only a given address can lead to another cluster.
     if (this.#isForeign(through, status)) return this.failed(through, this.#facilities.monotonicMs());
-    const { cluster_identity: identity, node, members } = status;
+    const { cluster_identity: identity, node } = status;
+    // A host agent outside production gives its environment to this client, which would lose it at a member.
+    const members = 'agent_environment' in status ? [] : status.members;
     if (identity === null || this.#isClosed) return;
     if (this.#identity !== null && this.#identity !== identity) this.clusterChanges++;
     this.#identity = identity;

@@ -174,8 +174,10 @@ function parseStatus(text: string): CheckStatus {
 export function parseMeta(given: ConsulService['meta'], subject: string): ConsulService['meta'] {
   const entries = Object.entries(given);
   const isValid = ([key, value]: [string, string]) => /^(?!consul-)[\w-]{1,128}$/.test(key) && value.length <= 512;
+  // A host agent adds the environment to a service that may already have all its keys.
+  const count = entries.length - Number(Object.hasOwn(given, environmentKey));
   // The keys are sorted, so that equal registrations have the same JSON text.
-  if (entries.length <= 64 && entries.every(isValid)) return Object.fromEntries(entries.sort());
+  if (count <= 64 && entries.every(isValid)) return Object.fromEntries(entries.sort());
   throw invalid(
     `Invalid ${subject}. It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.`,
   );

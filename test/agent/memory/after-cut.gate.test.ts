@@ -1,8 +1,8 @@
-import { request } from 'node:http';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
+import { expect, test, vi } from 'vitest';
+import { queryOf } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
-import { askDns, scriptedMember, startForwarder } from '../forward/bench.ts';
+import { askDns, startForwarder } from '../forward/bench.ts';
+import { mortal, startRelayed } from './relayed-member.ts';
 
 useVirtualTime();
 
@@ -17,36 +17,11 @@ const lists = [
   '/v1/services?consistency=stale',
   '/v1/sd/prometheus?consistency=stale',
 ];
-const mortal = { permanent: false, ttl: { heartbeat_interval: 1, unhealthy_after: 20, remove_after: 21 } };
 
-/** An agent that reaches a real member through a path that the test can cut. */
 async function start() {
-  const real = await startMember();
-  onTestFinished(real.stop);
-  const path = { isCut: false };
-  const relay = await scriptedMember((incoming, response) => {
-    if (path.isCut) return void response.destroy();
-    const sent = request(real.url + incoming.url, { agent: false }, (reply) =>
-      reply.pipe(response.writeHead(reply.statusCode ?? 0, reply.headers)),
-    );
-    sent.on('error', () => {}).end();
-    response.on('close', () => sent.destroy());
-  });
-  const agent = await startForwarder([relay]);
-  const report = () => agent.link.call({ method: 'GET', path: '/v1/health', isUrgent: true }).catch(() => null);
+  const agent = await startRelayed();
   return {
     ...agent,
-    real,
-    relay,
-    path,
-    async cutUntilExpiry(cutMs: number) {
-      path.isCut = true;
-      await report();
-      for (let step = 0; step < 120; step++) await real.clock.advance(250);
-      agent.time.nowMs += cutMs;
-      path.isCut = false;
-      await report();
-    },
     /** Returns the last digits of the addresses or ids in each kind of answer. */
     async seen() {
       const texts: string[] = [];

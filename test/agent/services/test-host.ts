@@ -7,6 +7,7 @@ import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import { DiskStore } from '../../../src/agent/services/store.ts';
+import type { Environment } from '../../../src/shared/replicated/records.ts';
 import { adminToken, ask, connectionPool, type Secured, temporaryDirectory } from '../../server/security/secured.ts';
 import { ManualTime } from './manual-time.ts';
 
@@ -38,6 +39,7 @@ export class TestHost {
   /** The address of the machine, if it is not that of the configuration. `null` stands for none. */
   address: string | null | undefined;
   containers: ContainerOptions | undefined;
+  environment: Environment | undefined;
   probe: Probe | undefined;
   services!: HostServices;
 
@@ -69,6 +71,7 @@ export class TestHost {
       onLeave() {},
       ...(this.probe && { probe: this.probe }),
       containers: this.containers,
+      environment: this.environment,
       findAddress: async () => (this.address === undefined ? this.config.address : this.address),
       store: {
         origin: () => `${disk.origin()} ${this.isRebooted}`,

@@ -265,7 +265,9 @@ class Members:
         through.node = status.get("node")
         for known in self._members:
             self._name(known)
-        addresses = {member.get("id"): _address_of(member) for member in status["members"]}
+        # A host agent outside production gives its environment to this client, which would lose it at a member.
+        members = [] if "agent_environment" in status else status["members"]
+        addresses = {member.get("id"): _address_of(member) for member in members}
         for known in self._members:
             # A member that restarted can have another address. The cluster knows none for one that is away.
             is_listed = known.node in addresses and addresses[known.node] in (None, known.address)

@@ -1,0 +1,22 @@
+/**
+ * A client learns the addresses of the members from `GET /v1/cluster`, and calls them if its own address fails. Without the
+ * agent, it would look up and register in production. So an agent outside production names its environment in that response,
+ * and the clients then use no other address.
+ */
+
+import type { Environment } from '../../shared/replicated/records.ts';
+import { parseObject } from '../json.ts';
+import type { HostRequest } from './forwarder.ts';
+import type { Reply } from './member-connection.ts';
+
+export function isClusterStatus({ method, kind }: HostRequest): boolean {
+  return method === 'GET' && kind.path === '/v1/cluster';
+}
+
+/** @param reply must not be compressed */
+export async function withAgentEnvironment(reply: Reply, environment: Environment): Promise<Reply> {
+  if (reply.status !== 200) return reply;
+  const status = parseObject(Buffer.concat([reply.body, ...((await reply.rest?.toArray()) ?? [])]));
+  const { 'content-length': _, ...headers } = reply.headers;
+  return { status: 200, headers, body: Buffer.from(JSON.stringify({ ...status, agent_environment: environment })) };
+}
