@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import gc
-import itertools
 import json
 import random
 import threading
@@ -360,16 +359,10 @@ class Lookups(unittest.TestCase):
         first.end("misdirected")
         self.assertEqual(self.call("http://h:1/x").target.record["name"], "mail")
 
-    def test_a_caller_without_an_environment_warns_once_when_it_mixes_two(self) -> None:
-        for name, environment in itertools.product(("shop", "mail"), ("staging", "production")):
-            self.client.register(name, "1.0.0", {"REST": "http://h"}, {"environment": environment}, instance_id=environment)
-        with self.assertLogs("chora_manifest_client", "WARNING") as logs:
-            own = CalledServices(self.registry.client(environment="staging"), "REST", None, None)
-            own.begin("http", "mail", "/", "", "GET", {})
-            for name in ("billing", "shop", "mail", "shop"):
-                self.call(f"http://{name}/")
-        [warning] = logs.output
-        self.assertIn("'shop' go to instances in the environments production and staging", warning)
+    def test_a_caller_without_an_environment_calls_only_production(self) -> None:
+        for environment in ("staging", "production"):
+            self.client.register("shop", "1.0.0", {"REST": "http://h"}, {"environment": environment}, instance_id=environment)
+        self.assertEqual({self.call("http://shop/").target.record["id"] for _ in range(4)}, {"production"})
 
     def test_the_limits_of_followed_services_fail_no_call(self) -> None:
         names = [f"s{at}" for at in range(12)]

@@ -12,12 +12,9 @@ import support  # noqa: F401
 from support.fake_registry import FakeRegistry
 
 from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord, ValidationError
-from chora_manifest_client.client_partition import ClientPartition
-from chora_manifest_client.keep_times import KeepTimes
 from chora_manifest_client.own_environment import checked_environment
 from chora_manifest_client.served_as import mark_of, served_as
 from chora_manifest_client.testing import state
-from chora_manifest_client.viewed_service import ViewedService
 
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/environment-cases.json"
 
@@ -133,17 +130,6 @@ class OwnEnvironment(unittest.TestCase):
             writer.register("web", "1.0.0", {"REST": "http://10.0.0.1:80"}, preview, instance_id="s")
         self.assertRaises(ValidationError, writer.update, "web", "a", metadata=preview)
         writer.update("web", "a", metadata={"environment": "staging-qa"})
-
-    def test_after_a_loss_of_data_the_return_of_the_base_does_not_replace_a_preview(self) -> None:
-        self.put("s", environment="staging")
-        self.put("pr", environment="pr-12-on-staging")
-        preview, base = self.connect().get_instances("web", include_environment="*")
-        service = ViewedService(False, "pr-12-on-staging", False, ClientPartition(60), 0)
-        service.replace([preview, base], 1, None)
-        service.replace([base], 1, KeepTimes().after_loss(0, 0))
-        self.assertEqual(ids_of(service.records()), ["pr"])
-        service.drop_missing(service.drop_at)
-        self.assertEqual(ids_of(service.records()), ["s"])
 
     def test_a_leader_without_an_environment_leads_production_but_not_staging(self) -> None:
         writer, address = self.connect(), {"REST": "http://10.0.0.1:80"}

@@ -36,7 +36,6 @@ from .locks.lock_records import LockRecord
 from .locks.term import AsyncLead
 from .lookups import Lookup
 from .optional_fields import check_keywords, lists_optional_fields
-from .own_preview import notice_shared_lock
 from .records import (
     DependencyGraph,
     FigureHistory,
@@ -128,7 +127,7 @@ class ManifestClient(SyncManifestClient):
 
         It refuses a call by name that is meant for another service or environment, which ``serving_async`` cannot do.
         """
-        service = Definition(name, version, options, self._addresses, self._environment)
+        service = Definition(name, version, options, self._addresses, self._own.name)
         ServerRun(self.registered, service, server, arguments.positive_seconds(grace, "grace")).run()
 
     def serving_async(self, name: str, version: str, port: int, **options: Unpack[ServeOptions]) -> AsyncContextManager[None]:
@@ -137,7 +136,7 @@ class ManifestClient(SyncManifestClient):
         It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
         registry rejects the registration, the error is logged at once, and raised at the end of the block.
         """
-        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._environment)
+        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._own.name)
         return port_block(self.registered_async, service, port)
 
     @lists_optional_fields
@@ -282,7 +281,7 @@ class ManifestClient(SyncManifestClient):
         on_lost: OnLost = None,
     ) -> AsyncLock:
         """See ``lock``; for ``async with``. A loss calls ``on_lost`` in the event loop, and cancels the body of the block."""
-        notice_shared_lock(self._environment, environment)
+        self._own.notice_shared_lock(environment)
         return AsyncLock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     async def list_locks_async(

@@ -12,6 +12,8 @@ from typing import Any, Dict, List, Mapping, Optional
 #: The standard environments. The further ones, such as ``staging-qa`` and ``pr-12-on-staging``, are in no list.
 ENVIRONMENTS = ("development", "staging", "production")
 _LONG_NAMES = {**{name: name for name in ENVIRONMENTS}, "dev": "development", "stage": "staging", "prod": "production"}
+#: In Consul's API, these words also mean a standard environment.
+_CONSUL_WORDS = ("develop", "test", "testing", "qa", "stg", "uat", "preprod")
 
 #: The name of an environment is one label of DNS.
 _MAX_CHARACTERS = 63
@@ -35,6 +37,11 @@ def is_further(value: Any) -> bool:
 def is_environment(value: Any) -> bool:
     """Returns whether a value is exactly the long name of an environment."""
     return value in ENVIRONMENTS or is_further(value)
+
+
+def is_word_for_environment(tag: str) -> bool:
+    """Returns whether a tag can stand for an environment."""
+    return tag.lower() in _LONG_NAMES or tag.lower() in _CONSUL_WORDS or is_further(tag)
 
 
 def base_of(environment: Optional[str]) -> Optional[str]:

@@ -125,6 +125,13 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     presumed: str
     #: The name in Consul's API in lower case, such as ``pay_api``. Absent unless that differs from ``name``.
     consul_name: str
+    #: The environments that claim the service. Absent unless another environment than the instance's does. This field and
+    #: the next two can change without a new revision, so in a cache they are as old as the record.
+    claims: List[str]
+    #: ``all`` or ``development``, if the members share this instance without an environment with those callers.
+    shared_with: str
+    #: Who has asked, as the member knows from the caller's host agent or token. Absent if that changes no choice.
+    caller: str
 
 
 class Maintenance(TypedDict):

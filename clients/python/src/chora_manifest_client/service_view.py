@@ -8,11 +8,13 @@ import time
 from typing import Any, Callable, Dict, FrozenSet, Iterable, List, Optional, Sequence, Tuple
 
 from . import fork_safety
+from .caller import Caller
+from .choosing import NEAREST, in_all_regions
+from .client_partition import ClientPartition
 from .keep_times import KeepTimes
 from .member import Query
 from .nearest import LOCAL, region_of
-from .client_partition import ClientPartition
-from .own_environment import NEAREST, is_usable, widened
+from .reach import told_in
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
@@ -51,6 +53,8 @@ class ServiceView:
 
     A daemon thread takes the events of one watch for all services. The watch is linearizable. So a member without a leader,
     whose state can be older than the view, never changes it.
+
+    The view has the instances of all environments that its filter finds. A read with a caller gets those that it reaches.
     """
 
     def __init__(
@@ -61,7 +65,7 @@ class ServiceView:
         keep: KeepTimes = KeepTimes(),
         on_change: Callable[[], None] = lambda: None,
         max_seconds: float = float("inf"),
-        environment: Optional[str] = None,
+        on_told: Callable[[str], None] = lambda caller: None,
     ) -> None:
         """Prepares a view; ``start`` begins the watch.
 
@@ -70,7 +74,7 @@ class ServiceView:
             keep: how long instances stay that the registry does not confirm, or that nobody reads.
             on_change: called by the thread after each event and interruption.
             max_seconds: limit for the client's timeout.
-            environment: the environment in which the view stays.
+            on_told: called with the field ``caller`` of new records.
         """
         self._max_seconds = max_seconds
         self._calls = calls
@@ -78,16 +82,16 @@ class ServiceView:
         #: The value of the filter ``status``, if the view applies that filter itself.
         self._own_status = statuses[0] if statuses in (["up"], ["serving"]) else None
         self._is_nearest = NEAREST in filters
-        self._environment = environment
         #: What the registry filters by. It would not report the end of an instance that is ``unknown`` to a watch of those
         #: that are ``up``. For the nearest region, the view needs all regions and chooses among them when it is read.
-        self.query: Query = tuple(each for each in widened(filters, environment) if not self._own_status or each[0] != "status")
+        self.query: Query = tuple(each for each in in_all_regions(filters) if not self._own_status or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
         self._cut = ClientPartition(keep.outage)
         #: Whether the watch has delivered an event since it was last interrupted.
         self._has_delivered = False
         self._on_change = on_change
+        self._on_told = on_told
         self._monotonic = calls.environment.monotonic
         self._services: Dict[str, ViewedService] = {name: self._new_service() for name in services or ()}
         self._lock = threading.RLock()
@@ -97,6 +101,8 @@ class ServiceView:
         self._reported = ReportedRecords()
         #: Whether the next watch asks for groups. It does not if a group has named an unknown instance.
         self._wants_groups = True
+        #: The revision after which the view asks for groups again, because only such a watch gets each change of claims.
+        self._ungrouped_through = float("inf")
         #: Of the latest response or event; -1 before the first one.
         self._latest_revision = -1
         #: The services may be from different clusters, so no revision is a position for all of them.
@@ -115,8 +121,8 @@ class ServiceView:
         self._arriving: List[ServiceRecord] = []
         #: The arriving state is that of a new cluster.
         self._is_new_cluster = False
-        #: The result of ``all``, and until when it is valid if nothing changes.
-        self._everything: Tuple[int, float, Records] = (-1, 0.0, ())
+        #: The result of ``all`` for each caller, with its version and the time until which it is valid if nothing changes.
+        self._everything: Dict[Optional[Caller], Tuple[int, float, Records]] = {}
         self._version = 0
         self._is_closed = False
         self.read_at = self._monotonic()
@@ -126,7 +132,7 @@ class ServiceView:
         self.problem: Optional[Exception] = None
 
     def _new_service(self, read_at: float = float("-inf")) -> ViewedService:
-        return ViewedService(self._is_nearest, self._environment, self._own_status == "serving", self._cut, read_at)
+        return ViewedService(self._is_nearest, self._own_status == "serving", self._cut, read_at)
 
     def start(self) -> None:
         """Begins the watch, unless it is running or there are no services. Raises ``RuntimeError`` if no thread can start."""
@@ -166,7 +172,7 @@ class ServiceView:
             return float("-inf")
         return max(service.confirmed_at, self._event_at if name in self._watched else float("-inf"))
 
-    def age(self, name: Optional[str]) -> Optional[float]:
+    def age(self, name: Optional[str], caller: Optional[Caller] = None) -> Optional[float]:
         """See ``CachedRegistry.age``."""
         with self._lock:
             now, confirmed_at = self._monotonic(), self.confirmed_at(name)
@@ -180,7 +186,7 @@ class ServiceView:
                 times.append(reported[named])
             for each in self._services if name is None else (name,):
                 service = self._services[each]
-                regions = set(map(region_of, self.get(each)))
+                regions = set(map(region_of, self.get(each, caller)))
                 times += map(service.listed_at, regions)
                 for region in {*regions, named} - {LOCAL}:
                     known = [source[region] for source in (reported, service.copied_at) if region in source]
@@ -203,7 +209,7 @@ class ServiceView:
             if not self.is_live and self.confirmed_at(name) > float("-inf"):
                 self._cut.note_failure(self.confirmed_at(name))
 
-    def get(self, name: str) -> Records:
+    def get(self, name: str, caller: Optional[Caller] = None) -> Records:
         """The instances of one service: healthy ones first, then by id."""
         service = self._services.get(name)
         if service is None:
@@ -212,17 +218,22 @@ class ServiceView:
         if now >= service.drop_at:
             with self._lock:
                 service.drop_missing(now)
-        return service.records()
+        return service.records(caller)
 
-    def all(self) -> Records:
+    def refusal(self, name: str, caller: Optional[Caller]) -> str:
+        """See ``refusal_of``."""
+        service = self._services.get(name)
+        return "" if service is None else service.refusal(caller)
+
+    def all(self, caller: Optional[Caller] = None) -> Records:
         """The instances of all services by name, then as ``get``."""
         version, now = self._version, self._monotonic()
-        known_version, valid_until, records = self._everything
+        known_version, valid_until, records = self._everything.get(caller, (-1, 0.0, ()))
         if known_version == version and now < valid_until:
             return records
         services = sorted(list(self._services.items()), key=lambda item: item[0])
-        records = tuple(record for name, _ in services for record in self.get(name))
-        self._everything = (version, min((service.drop_at for _, service in services), default=float("inf")), records)
+        records = tuple(record for name, _ in services for record in self.get(name, caller))
+        self._everything[caller] = (version, min((service.drop_at for _, service in services), default=float("inf")), records)
         return records
 
     def load(
@@ -287,25 +298,26 @@ class ServiceView:
         service = self._services.setdefault(name, self._new_service())
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and "status" not in dict(self.query)
+        told = told_in(found) if found else None
+        if told and told.caller:
+            self._on_told(told.caller)
         if known >= 0 and is_lost:
             # Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
             found = [record for record in found if record["status"] != "unknown" or record in service]
         included = [record for record in found if self._includes(record, service)]
         found = included if is_new_cluster else service.with_awaited(found, included, self._monotonic())
         kept = self._keep.after_loss(self.confirmed_at(name), self._monotonic())
+        service.note_state(told, is_lost)
         service.replace(found, revision, kept if is_lost else None)
         if self._has_all and not service:
             del self._services[name]
 
     def _includes(self, record: ServiceRecord, service: ViewedService) -> bool:
-        """Whether an instance meets a filter by ``up`` or ``serving``, and is not in another environment.
+        """Whether an instance meets a filter by ``up`` or ``serving``.
 
         After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. The presumed
         statuses count, and a view of ``up`` also keeps the other instances that it already has.
         """
-        # After a loss of data, an instance of another environment must not count as the return of its service.
-        if self._environment is not None and not is_usable(record, self._environment):
-            return False
         if self._own_status == "serving":
             return is_serving(record)
         status = traffic_status(record)
@@ -399,6 +411,8 @@ class ServiceView:
                 self._change(event, revision)
                 if not self._wants_groups:
                     return  # the next watch repeats this change with its whole record
+            if revision >= self._ungrouped_through:
+                self._ungrouped_through, self._needs_new_watch = float("inf"), True
             self._position = self._latest_revision = revision
             self._version += 1
             self._watched = names
@@ -415,12 +429,18 @@ class ServiceView:
             service = self._services[name] = self._new_service()
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
-            if event.type == GROUPED and event.record is not None:
+            is_grouped = event.type == GROUPED
+            if is_grouped and event.record is not None:
                 event = WatchEvent("status", self._reported.complete(event.record), revision)
                 if event.record is None:
-                    self._wants_groups = False
+                    self._wants_groups, self._ungrouped_through = False, revision
                     return
             record = _listed(event)
+            # A group has no claims, and those in the record that completes it may be outdated.
+            if not is_grouped:
+                service.note_event(record)
+                if "caller" in record:
+                    self._on_told(record["caller"])
             self._reported.note(record, event.matches)
             matches = event.matches and self._includes(record, service)
             has_left = event.type == "deregistered" or (event.record is not None and event.record.get("matches") is False)

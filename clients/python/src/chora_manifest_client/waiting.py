@@ -11,11 +11,12 @@ from dataclasses import dataclass
 from typing import Callable, Dict, Iterable, List, Mapping, Optional, Sequence
 
 from . import arguments
+from .caller import Caller
+from .choosing import included_for, including, where_of
 from .errors import DependenciesNotReadyError, ValidationError
 from .exit_handlers import ExitHandlers
 from .keep_times import KeepTimes
 from .member import Query
-from .own_environment import where_of
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
 from .rotation import Rotation, is_taken_as_up, meant_by_name
@@ -69,15 +70,15 @@ class Resolution:
             else:
                 self.waiting[name] = UNCHECKED if instances is None else best["status"] if best else MISSING
 
-    def not_ready(self, suffix: str = "", problem: Optional[Exception] = None) -> DependenciesNotReadyError:
-        """One error for all services that are not up."""
+    def not_ready(self, suffix: str, refusals: Iterable[str], problem: Optional[Exception] = None) -> DependenciesNotReadyError:
+        """One error for all services that are not up. ``refusals`` has a result of ``refusal_of`` for each of them."""
         reasons = "; ".join(f"{name} {_REASONS.get(status, f'is {status}')}" for name, status in self.waiting.items())
         cause = f" ({problem})" if problem is not None else ""
         is_outage = all(status == UNCHECKED for status in self.waiting.values())
         advice = "Check the registry and its address" if is_outage else "Start these services, or check the names"
         error = DependenciesNotReadyError(
             "dependencies_not_ready",
-            f"Not ready{suffix}: {reasons}{cause}. {advice}.",
+            f"Not ready{suffix}: {reasons}{cause}. {advice}.{''.join(refusals)}",
             field="names",
             value=list(self.waiting),
             details={"waiting": dict(self.waiting), "ready": list(self.records)},
@@ -101,11 +102,12 @@ class Wait:
         on_progress: Optional[Callable[[WaitProgress], None]],
         handle_signals: bool,
         filters: Query = (),
-        environment: Optional[str] = None,
+        caller: Optional[Caller] = None,
     ) -> None:
         self._calls = calls
         self._names = names
-        self._place = where_of(environment, dict(filters).get("datacenter"))
+        self._caller = caller
+        self._place = where_of(caller, dict(filters).get("datacenter"))
         self._timeout_seconds = timeout_seconds
         self._on_progress = on_progress
         self._monotonic = calls.environment.monotonic
@@ -117,7 +119,8 @@ class Wait:
         max_seconds = float("inf") if timeout_seconds is None else max(2 * _MIN_SECONDS, timeout_seconds)
         # Instances of a registry that lost its data do not count.
         keep = KeepTimes.all_of(0.0)
-        self._view = ServiceView(calls, filters, names, keep, lambda: self._on_change(), max_seconds, environment)
+        watched = including(filters, included_for(caller))
+        self._view = ServiceView(calls, watched, names, keep, lambda: self._on_change(), max_seconds)
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 
@@ -196,7 +199,8 @@ class Wait:
         """
         view = self._view
         is_live = view.is_live
-        resolution = Resolution({name: view.get(name) if is_live else None for name in self._names}, self._rotation)
+        found = {name: view.get(name, self._caller) if is_live else None for name in self._names}
+        resolution = Resolution(found, self._rotation)
         if not resolution.waiting:
             return resolution.records
         self._calls.check_open()
@@ -210,5 +214,7 @@ class Wait:
             if self._on_progress is not None:
                 self._on_progress(WaitProgress(list(resolution.records), dict(resolution.waiting), elapsed_seconds))
         if self._left_seconds() == 0:
-            raise resolution.not_ready(f"{self._place} after {elapsed_seconds:.1f} s", None if is_live else view.problem)
+            refusals = (view.refusal(name, self._caller) for name in resolution.waiting if is_live)
+            suffix = f"{self._place} after {elapsed_seconds:.1f} s"
+            raise resolution.not_ready(suffix, refusals, None if is_live else view.problem)
         return None

@@ -36,8 +36,6 @@ class Settings(NamedTuple):
     monotonic: Callable[[], float]
     random: Callable[[], float]
     reporter: Optional[Reporter] = None
-    #: This is called whenever the instances that get the calls have changed, and lie in several environments.
-    on_mixed_environments: Optional[Callable[[str, Sequence[str]], None]] = None
     #: This is called for each new registration.
     on_new_target: Optional[Callable[[Target], None]] = None
 
@@ -87,10 +85,6 @@ class Balancer:
             self.targets, self._candidates, self._usual, self._usual_records = targets, candidates, usual, usual_records
             self._outliers.update([target.responses for target in candidates])
             self._records = records
-        if self.settings.on_mixed_environments:
-            environments = {str(record.get("metadata", {}).get("environment") or "") for record in allowed} - {""}
-            if len(environments) > 1:
-                self.settings.on_mixed_environments(self.name, sorted(environments))
 
     def choose(self) -> Optional[Target]:
         """Returns the instance for the first attempt of a call, if there is one."""

@@ -19,6 +19,8 @@ _MAX_ATTEMPTS_WITH_UNSEEN = 10
 _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 _REPEATABLE = UNSEEN.union(UNSERVED)
 
+_ADVICE = " Check the name, the caller's environment and its filters. \"chora-manifest why\" explains a service that is down."
+
 
 class Call:
     """The attempts of one call. The first attempt begins at once. An adapter must call ``end`` in a ``finally`` block."""
@@ -70,7 +72,7 @@ class Call:
                     target = self._linked.choose_reader(balancer, self._request)
             target = target or self._owner or balancer.choose()
             if target is None:
-                raise _no_instance(balancer)
+                raise no_instance(balancer)
             target.breaker.in_flight += 1
         #: The instance of the latest attempt.
         self.target = target
@@ -213,11 +215,11 @@ class Call:
         return True
 
 
-def _no_instance(balancer: Balancer) -> ServiceNotFoundError:
+def no_instance(balancer: Balancer, refusal: str = "") -> ServiceNotFoundError:
+    """``refusal`` is a result of ``refusal_of``, and replaces the general advice."""
     name, interface = balancer.name, balancer.settings.interface
     message = (
-        f"This caller finds no instance of the service '{name}' with an HTTP address in the interface {interface}. "
-        "Check the name, the caller's environment and its filters. \"chora-manifest why\" explains a service that is down."
-        f"{describe_clash(name, balancer.records)}"
+        f"This caller finds no instance of the service '{name}' with an HTTP address in the interface {interface}."
+        f"{refusal or _ADVICE}{describe_clash(name, balancer.records)}"
     )
     return ServiceNotFoundError("service_not_found", message, value=name)

@@ -18,7 +18,7 @@ from ..suggestions import question_for
 from ..viewed_service import Records
 from .addresses import Link
 from .balancer import Balancer
-from .call import Call
+from .call import Call, no_instance
 from .paths import resolve_dots
 from .redirects import end_redirect, followed_redirect, note_redirect
 from .shared import CalledService, cache_of, group_of
@@ -186,7 +186,8 @@ class CalledServices:
         try:
             return Call(service.balancer, method, path, query, has_key, session, address, outsiders)
         except ServiceNotFoundError as error:
-            raise self._not_found(error.error_code, error.message, value=error.value) from None
+            message = no_instance(service.balancer, self._cache._refusal_of(service.question)).message
+            raise self._not_found(error.error_code, message, value=error.value) from None
 
     def _find_link(self, scheme: str, authority: str, path: str, query: str) -> Optional[Link]:
         """A guess between services could send the call, and its credentials, to the wrong one."""

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import functools
-import logging
 import weakref
-from typing import Optional, Sequence, cast
+from typing import Optional, cast
 
 from .. import fork_safety
 from ..cached_registry import CachedRegistry, _Question
@@ -15,8 +14,6 @@ from .addresses import Addresses
 from .balancer import Balancer, Settings
 from .reporter import Reporter
 from .rereading import Rereading
-
-_logger = logging.getLogger("chora_manifest_client")
 
 #: The pauses and sessions of at least half of this many services are remembered. An open call keeps its balancer.
 _MAX_BALANCERS = 2_000
@@ -40,8 +37,7 @@ class Group:
     def __init__(self, client: ManifestClient, interface: str, zone: str, reporter: Optional[Reporter]) -> None:
         clock = client._calls.environment
         self.addresses = Addresses(clock.monotonic)
-        warn = None if client._environment else _MixedEnvironments().warn
-        self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter, warn)
+        self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter)
         self.forget_after_fork()
         fork_safety.watch(self)
 
@@ -52,16 +48,16 @@ class Group:
 
     def add(self, name: str, question: _Question) -> CalledService:
         key = question if question.filters else name
-        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question, self._settings))
+        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question))
 
     def outsiders(self, name: str, question: _Question) -> CalledService:
         """Returns instances for callers with other filters, who reach them only through their addresses."""
-        key, settings = ("outsiders", question), self._settings._replace(on_mixed_environments=None)
-        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question, settings))
+        key = ("outsiders", question)
+        return self.services.get(key) or self.services.setdefault(key, self._new_service(name, question))
 
-    def _new_service(self, name: str, question: _Question, settings: Settings) -> CalledService:
+    def _new_service(self, name: str, question: _Question) -> CalledService:
         on_new_target = functools.partial(self.addresses.add, question)
-        return CalledService(question, Balancer(name, settings._replace(on_new_target=on_new_target)))
+        return CalledService(question, Balancer(name, self._settings._replace(on_new_target=on_new_target)))
 
 
 _caches: weakref.WeakKeyDictionary[ManifestClient, CachedRegistry] = weakref.WeakKeyDictionary()
@@ -76,19 +72,3 @@ def cache_of(client: ManifestClient) -> CachedRegistry:
 def group_of(cache: CachedRegistry, interface: str, zone: str, reporter: Optional[Reporter]) -> Group:
     groups, key = _groups.setdefault(cache, RecentMap(_MAX_GROUPS)), (interface, zone, reporter)
     return groups.get(key) or groups.setdefault(key, Group(cache._client, interface, zone, reporter))
-
-
-class _MixedEnvironments:
-    """Warns once. This is no method of ``Group``, so that its balancers form no cycle with it."""
-
-    _has_warned = False
-
-    def warn(self, service: str, environments: Sequence[str]) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            _logger.warning(
-                "Calls to the service '%s' go to instances in the environments %s, because the client has no environment. "
-                "Set MANIFEST_ENVIRONMENT, or pass environment to ManifestClient.",
-                service,
-                " and ".join(environments),
-            )

@@ -29,15 +29,18 @@ def reporter_of(client: ManifestClient, report_as: ReportAs) -> Optional[Reporte
 
 def _new_reporter(client: ManifestClient, name: Optional[str]) -> Reporter:
     # The reporter must not refer to the client, which could then never be collected.
-    calls, leases, environment = client._calls, weakref.ref(client._leases), client._environment
+    calls, leases, place = client._calls, weakref.ref(client._leases), client._own
     suffix = uuid.uuid4().hex[:8]
 
     def caller() -> Optional[Fields]:
         own = known.own_instance if (known := leases()) else None
-        if name is None or (own and own["name"] == name):
-            return own
-        # The process id tells forked workers apart.
-        return {"name": name, "id": f"{name}-{suffix}-{os.getpid()}", **({"environment": environment} if environment else {})}
+        calling = own
+        if name is not None and not (own and own["name"] == name):
+            # The process id tells forked workers apart.
+            calling = {"name": name, "id": f"{name}-{suffix}-{os.getpid()}"}
+            calling.update({"environment": place.name} if place.name else {})
+        # The host agent has labelled an instance that was registered without an environment.
+        return {"environment": place.told, **calling} if calling and place.told else calling
 
     def after(seconds: float, task: Callable[[], None]) -> None:
         def run() -> None:

@@ -8,7 +8,7 @@ from typing import List, Optional, cast
 from .. import arguments
 from ..filters import query_of
 from ..member import Request, not_a_registry
-from ..own_preview import notice_shared_lock
+from ..own_environment import OwnEnvironment
 from ..registry_calls import RegistryCalls
 from .lock import Lock, OnLost
 from .lock_records import LockRecord
@@ -21,7 +21,7 @@ class LockCalls:
     """A part of ``ManifestClient``."""
 
     _calls: RegistryCalls
-    _environment: Optional[str]
+    _own: OwnEnvironment
 
     def lock(
         self,
@@ -55,7 +55,7 @@ class LockCalls:
             ValidationError, UnauthorizedError, ForbiddenError: the registry rejected the claim.
             UnavailableError: no member could be reached for the first request, or when ``wait`` was over.
         """
-        notice_shared_lock(self._environment, environment)
+        self._own.notice_shared_lock(environment)
         return Lock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     def list_locks(

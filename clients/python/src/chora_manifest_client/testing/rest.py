@@ -12,12 +12,13 @@ import uuid
 import zlib
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, cast
 from urllib.parse import parse_qs, unquote, urlencode
 
 from .. import clock
 from .._version import __version__
-from ..records import FigureValues, OptionalFields
+from ..choosing import refusal_of, unset_caller_for, used_records
+from ..records import FigureValues, OptionalFields, ServiceRecord
 from .http_calls import Call, Query, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .lock_rest import LockApi
 from .overview import failed_regions, problems_of
@@ -41,7 +42,7 @@ _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
     "lease_id", "draining", "weight", *OPTIONAL_FIELDS, "leader", "leader_token",
-    "source", "datacenter", "distance", "maintenance", "warning", "presumed", "consul_name",
+    "source", "datacenter", "distance", "maintenance", "warning", "presumed", "consul_name", "claims", "shared_with", "caller",
 )  # fmt: skip
 #: Only a new registration changes these fields.
 _FIXED = ("ttl", *OptionalFields.__annotations__)
@@ -307,7 +308,7 @@ class RestApi:
             headers["X-Manifest-Cursor"] = _cursor(last)
             page = {"cursor": _cursor(last)} if cursor is not None else {"offset": str(offset + limit)}
             headers["Link"] = _next_page(call, {"limit": str(limit), **page})
-        return self._shown(call, rest[:limit], headers)
+        return self._shown(call, [self.state.with_claims(record, conditions) for record in rest[:limit]], headers)
 
     def _catalog(self, call: Call) -> Reply:
         refuse_unknown(call.query, (*_OF_ALL, *_OF_SERVICES, "limit", "cursor", "consistency", *_POLL))
@@ -354,12 +355,16 @@ class RestApi:
         refuse_unknown(call.query, (*_FILTERS, *_READ, *_POLL))
         conditions = _filter(call.query, name)
         self._poll(call, conditions)
-        found = sorted(self.state.find(conditions), key=_order)
-        if is_list or len(found) > 1:
-            return self._shown(call, found)
+        listed = [self.state.with_claims(record, conditions) for record in sorted(self.state.find(conditions), key=_order)]
+        if is_list:
+            return self._shown(call, listed)
+        records = cast(List[ServiceRecord], listed)
+        caller = unset_caller_for(tuple((key, value) for key, values in call.query.items() for value in values))
+        found = list(used_records(records, caller, False))
         if not found:
-            raise Rejection(404, "service_not_found", f"No instance of service '{name}' is registered.")
-        return self._shown(call, found[0])
+            message = f"No instance of service '{name}' is registered.{refusal_of(records, caller)}"
+            raise Rejection(404, "service_not_found", message)
+        return self._shown(call, found if len(found) > 1 else found[0])
 
     def _instance(self, call: Call, name: str, instance_id: str) -> Reply:
         valid_name(name)
@@ -414,7 +419,8 @@ class RestApi:
             if not (last.isascii() and last.isdigit()):
                 raise invalid("last-event-id", "must be the id of an event of this watch", last, "invalid_parameter")
             begin = int(last)
-        sent = watch(self.state, conditions, begin, _is_true(call.query, "initial"), _is_true(call.query, "cluster_events"))
+        initial, cluster_events, is_view = (_is_true(call.query, name) for name in ("initial", "cluster_events", "grouped"))
+        sent = watch(self.state, conditions, begin, initial, cluster_events, is_view)
         events = itertools.chain(["retry: 1000\n\n"], map(_event_text, sent))
         headers = {"Content-Type": "text/event-stream; charset=utf-8", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
         return Reply(200, None, headers, events)

@@ -24,6 +24,7 @@ from .causes import Journal, observed_reason
 from .claims import Claims
 from .drains import MAX_MIN_UP, refusal_text, shortfall_of
 from .elections import LEADER_FIELDS, Elections, loss_of, without_leadership
+from .environments import EnvironmentClaims, problem_of_taken_id, takes_id_back, with_claims
 from .versions import is_version, is_within
 
 Record = Dict[str, Any]
@@ -37,7 +38,7 @@ _HTTP_URL = re.compile(r"https?://[^/\s]\S*", re.IGNORECASE)
 _GRPC_URI = re.compile(r"(grpcs?|https?|dns|ipv4|ipv6|unix|tcp):\S+", re.IGNORECASE)
 READ_ONLY = (
     "status", "last_heartbeat", "registered_at", "revision", "lease_id", "heartbeat_interval", "heartbeat_timeout",
-    "warnings", "draining", "weight", "presumed", *LEADER_FIELDS,
+    "warnings", "draining", "weight", "presumed", "claims", "shared_with", "caller", *LEADER_FIELDS,
 )  # fmt: skip
 #: The keys of ``OptionalFields``, in the order in which the registry lists them.
 OPTIONAL_FIELDS = ("permanent", "checks", "candidate", "confirms_handover")
@@ -128,7 +129,7 @@ class Filter:
             and self.datacenter is None
             and self.instance_id in (None, record["id"])
             and self.environment in (None, metadata.get("environment"))
-            and self._shows(metadata.get("environment"))
+            and self.shows(metadata.get("environment"))
             and (self.interface is None or self.interface in record["interfaces"])
             and (self.dependency is None or self.dependency in metadata.get("dependencies", ()))
             and all(tag in metadata.get("tags", ()) for tag in self.tags)
@@ -136,7 +137,7 @@ class Filter:
             and all(key in metadata and _is_equal(metadata[key], text) for key, text in self.metadata.items())
         )
 
-    def _shows(self, environment: Optional[str]) -> bool:
+    def shows(self, environment: Optional[str]) -> bool:
         if self.include_environment == "*" or self.instance_id or self.source or not is_further(environment):
             return True
         return environment in (self.environment, self.include_environment, base_of(self.include_environment))
@@ -196,6 +197,7 @@ class State:
         self.generation = 0
         self.is_available = True
         self._last_token = 0
+        self.environments = EnvironmentClaims(self.now)
         self._forget_locks()
 
     def _forget_locks(self) -> None:
@@ -214,6 +216,8 @@ class State:
         with self.changed:
             self._skipped_seconds += seconds
             self.expire()
+            # A claim of an environment can end without an event.
+            self.changed.notify_all()
 
     def expire(self) -> float:
         """Carries out what is due. Returns the seconds until the next lease changes."""
@@ -283,10 +287,12 @@ class State:
             previous = self.instances.get(key)
             if "lease_id" in body:
                 _check_lease_value(body["lease_id"])
-                if previous and body["lease_id"] < previous["lease_id"]:
+                if previous and body["lease_id"] < previous["lease_id"] and not takes_id_back(fields, previous):
                     _check_lease(previous, body["lease_id"])
             if previous:
                 _check_move(previous, fields)
+                if problem := problem_of_taken_id(fields, previous):
+                    raise Rejection(400, "validation_error", problem, field="id")
             if previous and "permanent" in fields and _registration_of(previous) == fields:
                 return self.renew(*key), False
             expired = self._expired.pop(key, {})
@@ -456,6 +462,7 @@ class State:
         with self.changed:
             self.identity = secrets.token_hex(16)
             self.instances, self._beats, self._tombstones, self.journal = {}, {}, {}, Journal()
+            self.environments = EnvironmentClaims(self.now)
             self._forget_locks()
             self.revision += 1_000_000_000
             self.founding_revision = self.revision
@@ -504,6 +511,7 @@ class State:
             changed["presumed"] = record["presumed"]
         self.instances[key] = changed
         reason = reason or observed_reason(kind, record["status"])
+        self.environments.take(kind, changed, previous, reason)
         self.history.append(Event(self.revision, kind, changed, previous, self.now(), reason))
         self.changed_at[record["name"]] = time_text(self.now())
         self.changed.notify_all()
@@ -514,6 +522,15 @@ class State:
         with self.changed:
             self.expire()
             return [record for _, record in sorted(self.instances.items()) if conditions.matches(record)]
+
+    def claims_on(self, service: str, conditions: Filter) -> List[str]:
+        """Returns the claims on a service, except those of the further environments that the lookup omits."""
+        return list(filter(conditions.shows, self.environments.on(service)))
+
+    def with_claims(self, record: Record, conditions: Filter) -> Record:
+        """Returns the record as a lookup or a watch shows it."""
+        is_contested = record["name"] in self.environments.contested
+        return with_claims(record, self.claims_on(record["name"], conditions)) if is_contested else record
 
     def wait_for_change(self, conditions: Filter, after: int, seconds: float) -> None:
         """Waits until something that matches changes after a revision."""

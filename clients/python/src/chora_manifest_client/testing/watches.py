@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Iterator, List, Optional, Tuple
+from typing import Dict, Iterator, List, Optional, Tuple
 
 from .. import clock
 from .state import PROGRESS_SECONDS, Filter, Record, State, concerns, shown
@@ -11,8 +11,10 @@ from .state import PROGRESS_SECONDS, Filter, Record, State, concerns, shown
 Sent = Tuple[str, Optional[int], Record]
 
 
-def watch(state: State, conditions: Filter, begin: Optional[int], initial: bool, cluster_events: bool) -> Iterator[Sent]:
-    """The events of one stream, until the state ends its streams."""
+def watch(
+    state: State, conditions: Filter, begin: Optional[int], initial: bool, cluster_events: bool, is_view: bool
+) -> Iterator[Sent]:
+    """The events of one stream, until the state ends its streams. A view gets the state again if it has missed a claim."""
     with state.changed:
         generation = state.generation
         state.expire()
@@ -24,9 +26,11 @@ def watch(state: State, conditions: Filter, begin: Optional[int], initial: bool,
             new_cluster = {} if is_own else {"new_cluster": True}
             pending.append(("compacted", None, {"revision": state.revision, **new_cluster}))
         if not is_known or (begin is None and initial):
-            pending += [("current", None, record) for record in state.find(conditions)]
+            pending += _whole_state(state, conditions)
             position = state.revision
-            pending.append(("synced", position, {"revision": position}))
+        # The client of a watch that continues knows the claims on the services that have not changed since.
+        changed = {event.record["name"] for event in state.events_after(position)}
+        known = {name: claims for name, claims in _claims(state, conditions).items() if name not in changed}
         # Each event of the registry itself ends all streams, so a watch can get one only when it begins.
         journal = state.journal.events if cluster_events and begin is not None and is_known else []
         own: List[Sent] = [("cluster", event["revision"], event) for event in journal if event["revision"] >= position]
@@ -39,9 +43,16 @@ def watch(state: State, conditions: Filter, begin: Optional[int], initial: bool,
             while not pending and generation == state.generation:
                 wait_seconds = state.expire()
                 events = state.events_after(position)
-                pending = [shown(event, conditions) for event in events if concerns(event, conditions)]
+                changes = [shown(event, conditions) for event in events if concerns(event, conditions)]
+                pending = [(kind, revision, state.with_claims(record, conditions)) for kind, revision, record in changes]
                 pending, own = sorted(pending + own, key=lambda sent: sent[1] or 0), []
                 position = state.revision
+                present = _claims(state, conditions) if is_view else {}
+                missed = {name for name in present if present[name] != known.get(name)} - {each[2]["name"] for each in changes}
+                known = present
+                if missed and any(record["name"] in missed for record in state.find(conditions)):
+                    pending += [("compacted", None, {"revision": position}), *_whole_state(state, conditions)]
+                    position = state.revision
                 if not pending and (not has_begun or clock.monotonic() >= due_at):
                     pending = [("progress", position, {"revision": position})]
                 elif not pending:
@@ -49,3 +60,12 @@ def watch(state: State, conditions: Filter, begin: Optional[int], initial: bool,
             has_begun = True
             if not pending:
                 return
+
+
+def _whole_state(state: State, conditions: Filter) -> List[Sent]:
+    current: List[Sent] = [("current", None, state.with_claims(record, conditions)) for record in state.find(conditions)]
+    return [*current, ("synced", state.revision, {"revision": state.revision})]
+
+
+def _claims(state: State, conditions: Filter) -> Dict[str, List[str]]:
+    return {name: state.claims_on(name, conditions) for name in state.environments.contested}

@@ -1,0 +1,125 @@
+"""Fits the choice of ``reach.py`` to the filters of a lookup: what to request, and which of the results to use."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from typing import Dict, Iterable, Iterator, List, Optional, Sequence, Set, Tuple
+
+from .boundary_text import boundary_text
+from .caller import ALL, PLAIN, Caller, boundary_of_caller, effective_caller, environment_of_caller, parse_caller
+from .environment_names import base_of, is_further, is_word_for_environment
+from .member import Query
+from .nearest import nearest_records, place_of
+from .reach import Placed, Told, environment_of, hidden_in, reached_records, told_in
+from .records import ServiceRecord
+
+NEAREST = ("datacenter", "nearest")
+_ALL_REGIONS = ("datacenter", "*")
+
+#: These filters choose services and regions, so they hide none of the instances that decide about the fallback.
+_OF_WHOLE_SERVICES = ("service", "name", "datacenter")
+
+_OF_ENVIRONMENTS = ("environment", "include_environment")
+_OF_PLACES = (*_OF_ENVIRONMENTS, "metadata.environment", "instance_id", "source")
+
+
+def names_environment(filters: Query) -> bool:
+    """Returns whether the filters replace the environment of a client."""
+    return any(name in _OF_ENVIRONMENTS for name, _ in filters)
+
+
+def unset_caller_for(filters: Query) -> Optional[Caller]:
+    """Returns the caller for a client without a setting, or ``None`` if the filters say by themselves where to look.
+
+    A tag such as ``qa`` can mean an environment, so it gives the caller ``all``.
+    """
+    if any(name in _OF_PLACES for name, _ in filters):
+        return None
+    return ALL if any(name == "tag" and is_word_for_environment(value) for name, value in filters) else PLAIN
+
+
+@functools.lru_cache(maxsize=256)
+def included_for(caller: Optional[Caller]) -> Optional[str]:
+    """Returns the further environment that the requests of a caller must name. They include the standard ones anyway."""
+    environment = environment_of_caller(caller)
+    return environment if is_further(environment) else None
+
+
+def including(filters: Query, environment: Optional[str]) -> Query:
+    """Adds a result of ``included_for`` to the filters."""
+    if environment is None:
+        return filters
+    return (*(each for each in filters if each[0] != "include_environment"), ("include_environment", environment))
+
+
+def in_all_regions(filters: Query) -> Query:
+    """Asks for all regions instead of the nearest one, which may have only instances that the caller does not reach."""
+    return tuple(_ALL_REGIONS if each == NEAREST else each for each in filters)
+
+
+def used_records(
+    records: Sequence[ServiceRecord], caller: Optional[Caller], is_nearest: bool, told: Optional[Told] = None
+) -> Tuple[ServiceRecord, ...]:
+    """Chooses among the instances of one service: first the environment, and then the nearest region within it."""
+    caller = _within_agent(records, caller, told)
+    reached = records if caller is None else reached_records(records, caller, told=told)
+    return nearest_records(reached) if is_nearest else tuple(reached)
+
+
+def _within_agent(records: Sequence[ServiceRecord], caller: Optional[Caller], told: Optional[Told]) -> Optional[Caller]:
+    """The caller ``all`` comes from a tag, and a tag must not lead out of the environment of the agent or the token."""
+    return boundary_of_caller(parse_caller((told or told_in(records)).caller)) if caller == ALL else caller
+
+
+def refusal_of(records: Sequence[ServiceRecord], caller: Optional[Caller], told: Optional[Told] = None) -> str:
+    """Returns the explanation with a space before it if the caller reaches none of a service's records, or else nothing."""
+    caller = _within_agent(records, caller, told)
+    if caller is None or not records or reached_records(records, caller, told=told):
+        return ""
+    told = told or told_in(records)
+    environments = list(map(environment_of, records))
+    text = boundary_text(records[0]["name"], effective_caller(caller, told.caller), environments, told.claims)
+    return f" {text}" if text else ""
+
+
+def services_in(records: Iterable[ServiceRecord]) -> Iterator[List[ServiceRecord]]:
+    """Splits a list that is sorted by service."""
+    return (list(found) for _, found in itertools.groupby(records, lambda record: record.get("name")))
+
+
+def own_query(filters: Query, caller: Optional[Caller], used: Iterable[ServiceRecord]) -> Optional[Query]:
+    """Returns a second query whose result ``without_fallback`` needs, or ``None`` if ``used`` is the final result.
+
+    A filter such as a tag can hide the instances that a service has in the caller's environment, or in the base of a preview.
+    The claims in the records usually reveal that. But they do not tell production's labelled instances from its unlabelled
+    ones, and during a rolling upgrade some members send no claims.
+    """
+    environment = boundary_of_caller(caller)
+    if environment is None:
+        return None
+    kept = tuple(each for each in filters if each[0] in _OF_WHOLE_SERVICES)
+    if kept == filters or all(environment_of(record) == environment for record in used):
+        return None
+    # An instance without an environment can be the leader of the candidates in production.
+    if ("leader", "true") in filters and environment == "production":
+        return None
+    # A filter by the source also finds copies from other regions.
+    regions = (_ALL_REGIONS,) if "source" in dict(filters) and "datacenter" not in dict(filters) else ()
+    return (*in_all_regions(kept), *regions, ("include_environment" if base_of(environment) else "environment", environment))
+
+
+def without_fallback(used: Iterable[ServiceRecord], own: Iterable[ServiceRecord], caller: Caller) -> Tuple[ServiceRecord, ...]:
+    """Chooses among the used instances again, now that ``own`` shows the environments that the filters have hidden."""
+    hidden: Dict[str, Set[Placed]] = {}
+    for record in own:
+        if environment := environment_of(record):
+            hidden.setdefault(record["name"], set()).add(hidden_in(environment))
+    # The first choice has applied the claims. Those in the records of a view may be outdated.
+    chosen = (reached_records(found, caller, hidden.get(found[0]["name"], ()), Told()) for found in services_in(used))
+    return tuple(itertools.chain.from_iterable(chosen))
+
+
+def where_of(caller: Optional[Caller], datacenter: Optional[str]) -> str:
+    """Names the environment and the regions of a lookup for a message, with a space before them."""
+    return f"{f' in {caller}' if boundary_of_caller(caller) else ''}{place_of(datacenter)}"

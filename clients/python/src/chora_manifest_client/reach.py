@@ -1,0 +1,128 @@
+"""Decides which instances of a service get the traffic of a caller. ``reach.ts`` has the same rule for all other interfaces.
+
+An environment *claims* a service while it has an instance of it, and for a while after an outage. A caller passes over an
+environment only if that environment has no claim, so that an outage never moves its calls to another one.
+"""
+
+from __future__ import annotations
+
+from typing import Iterable, NamedTuple, Optional, Sequence, Tuple
+
+from .caller import ALL, PLAIN, Caller, effective_caller, environment_of_caller, kind_of_caller
+from .environment_names import base_of
+from .records import ServiceRecord
+
+#: With this key of the metadata, an instance of production also serves the environments that lack its service.
+SHARED_KEY = "manifest_shared"
+
+#: The members are the service ``manifest``, and stand in for the service ``consul``.
+_SERVICES_OF_MEMBERS = ("manifest", "consul")
+
+#: The groups of instances that a caller gets. A group is an environment, ``unlabelled``, or ``shared with`` and a name.
+Reach = Tuple[str, ...]
+
+_OF_PRODUCTION: Reach = ("production", "unlabelled")
+_WITHOUT_PRODUCTION: Reach = ("unlabelled", "staging", "development")
+
+
+class Placed(NamedTuple):
+    """What the choice needs to know of an instance. Equal values count once, so one of them can stand for many instances."""
+
+    environment: Optional[str]
+    #: The callers that get the instance if their environment lacks the service: ``all``, or those in ``development``.
+    shared_with: Optional[str]
+    claims_production: bool
+
+
+class Told(NamedTuple):
+    """What a member reports about a whole service in the fields of its records."""
+
+    claims: Sequence[str] = ()
+    caller: Optional[str] = None
+
+
+def environment_of(record: ServiceRecord) -> Optional[str]:
+    environment: Optional[str] = record.get("metadata", {}).get("environment")
+    return environment
+
+
+def steps_of(environment: str) -> Tuple[str, ...]:
+    """Returns the environments that a caller tries in turn: its own, and the base of a preview."""
+    base = base_of(environment)
+    return (environment,) if base is None else (environment, base)
+
+
+def placed_of(record: ServiceRecord) -> Placed:
+    """An instance without an environment must be healthy to claim production, because it may be a killed one from a laptop."""
+    environment, shared_with = environment_of(record), record.get("shared_with")
+    mark = record.get("metadata", {}).get(SHARED_KEY)
+    is_marked = mark is True or mark == "true" or record["name"] in _SERVICES_OF_MEMBERS
+    is_healthy = "unhealthy" not in (record["status"], record.get("presumed"))
+    return Placed(
+        environment,
+        "all" if is_marked and environment in (None, "production") else shared_with,
+        environment == "production" or (environment is None and is_healthy and shared_with != "all"),
+    )
+
+
+def hidden_in(environment: str) -> Placed:
+    """Returns what stands for the instances of an environment that a filter has hidden."""
+    return Placed(environment, None, environment == "production")
+
+
+def told_in(records: Sequence[ServiceRecord]) -> Told:
+    """A record has each field only if that can change the choice of its own instance, so any of the records may have it."""
+    claims = next((record["claims"] for record in records if "claims" in record), ())
+    return Told(claims, next((record["caller"] for record in records if "caller" in record), None))
+
+
+def reach_of(caller: Caller, instances: Iterable[Placed], claims: Sequence[str] = ()) -> Reach:
+    """Returns the groups of instances that a caller gets.
+
+    Args:
+        instances: the instances of one service, whatever their health is.
+        claims: the environments that claim the service as far as the members know, also without a listed instance.
+    """
+    if caller == ALL:
+        return ("production", *_WITHOUT_PRODUCTION)
+    kinds = set(instances)
+    listed = {each.environment for each in kinds}
+    if caller == "production":
+        return (caller if caller in listed else "unlabelled",)
+    kind, own = kind_of_caller(caller), environment_of_caller(caller)
+    steps = steps_of(own) if own else ()
+    step = next((each for each in steps if each in listed or each in claims), None)
+    if step:
+        return (step, "unlabelled") if kind == "default" and base_of(own) is None else (step,)
+    if kind == "default":
+        return ("unlabelled", "shared with all")
+    if kind == "inside":
+        return tuple(f"shared with {each}" for each in ("all", *steps))
+    is_claimed = "production" in claims or any(each.claims_production for each in kinds)
+    return _OF_PRODUCTION if is_claimed else _WITHOUT_PRODUCTION
+
+
+def is_within(reach: Reach, placed: Placed) -> bool:
+    is_shared = placed.shared_with is not None and f"shared with {placed.shared_with}" in reach
+    return is_shared or (placed.environment or "unlabelled") in reach
+
+
+def reached_records(
+    records: Sequence[ServiceRecord], own: Caller, hidden: Iterable[Placed] = (), told: Optional[Told] = None
+) -> Sequence[ServiceRecord]:
+    """Applies ``reach_of`` to the records of one service.
+
+    Args:
+        told: replaces what the records say. A view needs that, because its records are of different ages.
+    """
+    # This spares a cluster without environments the cost of the choice.
+    if own == PLAIN and not (told and told.caller) and not any(map(_may_be_excluded, records)):
+        return records
+    told = told or told_in(records)
+    placed = list(map(placed_of, records))
+    reach = reach_of(effective_caller(own, told.caller), (*placed, *hidden), told.claims)
+    return [record for record, place in zip(records, placed) if is_within(reach, place)]
+
+
+def _may_be_excluded(record: ServiceRecord) -> bool:
+    return "caller" in record or "environment" in record.get("metadata", ())
