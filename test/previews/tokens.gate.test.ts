@@ -137,7 +137,7 @@ test('the drain of a host omits the previews that its token may not change, and 
   expect((await drain(ofHost, true)).status).toBe(403);
 });
 
-test("a preview's token finds the preview, or else its base, or else the instances without an environment", async () => {
+test("a preview's token finds the preview, or else its base, but no instance without an environment", async () => {
   const places = { own: [undefined, 'staging', preview], borrowed: [undefined, 'staging'], shared: [undefined] };
   for (const [name, environments] of Object.entries(places))
     for (const environment of environments)
@@ -146,17 +146,13 @@ test("a preview's token finds the preview, or else its base, or else the instanc
     const entries = await succeed<{ Service: { ID: string } }[]>(apis.url, token, ['GET', `/health/service/${query}`]);
     return entries.map(({ Service }) => Service.ID.replace(/^(own|borrowed|shared)./, ''));
   };
-  expect([await found('own'), await found('borrowed'), await found('shared')]).toEqual([
-    [preview],
-    ['staging'],
-    ['none'],
-  ]);
+  expect([await found('own'), await found('borrowed'), await found('shared')]).toEqual([[preview], ['staging'], []]);
   await apis.registry.setMaintenance({ name: 'own', id: preview, draining: true });
   expect(await found('own?passing')).toEqual([]);
-  // The token of a separate environment keeps finding both kinds of instances.
+  // The token of a separate environment stays in that environment too.
   await apis.registry.register(native('own', 'staging-qa', 'qa')[2]);
   const ofSeparate = await apis.secured.create('qa', { write: ['*'], environments: ['staging-qa'] });
-  expect(await found('own', ofSeparate)).toEqual(['none', 'qa']);
+  expect(await found('own', ofSeparate)).toEqual(['qa']);
 });
 
 test("the end of a host's drain warns exactly if it leaves the instance of a preview drained", async () => {

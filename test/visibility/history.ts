@@ -209,7 +209,9 @@ export class History {
     const environment = random.pick(targets.filter((each) => each !== from.environment)) || undefined;
     this.#listed.delete(from);
     const life = this.#newLife({ kind, name, id, environment });
-    if (random.chance(0.5)) return { life, from, request: registrationOf(life) };
+    // Only a registration in production can take the id of another environment's instance at another address.
+    const isInProduction = (environment ?? 'production') === 'production';
+    if (random.chance(0.5) && isInProduction) return { life, from, request: registrationOf(life) };
     const { version, interfaces, metadata } = recordOf(life);
     const body = { version, interfaces, metadata: { ...metadata, environment: environment ?? null } };
     return { life, from, request: { method: 'PATCH', path: pathOf(life), body } };

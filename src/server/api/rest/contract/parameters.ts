@@ -131,6 +131,11 @@ export const requestHeaders = {
     schema: z.string(),
     description: 'ETag of a response that you have. If it is still current, the response is 304 without a body.',
   },
+  'X-Manifest-Environment': {
+    schema: z.string(),
+    description:
+      "The environment of the caller's host, or all. A host agent sets it. It decides which instances the caller reaches, and never widens what a token may read.",
+  },
   Prefer: {
     schema: z.string(),
     description: 'Send return=representation to get the result instead of 204 (RFC 7240).',

@@ -24,6 +24,7 @@ const reads = {
   headers: ['If-None-Match'],
 } as const satisfies Partial<ApiEndpoint>;
 
+const lookupRequestHeaders = [...reads.headers, 'X-Manifest-Environment'] as const;
 const lookupHeaders = ['X-Manifest-Copy-Age-Ms', ...visibilityHeaders] as const;
 const pageHeaders = ['X-Total-Count', 'X-Manifest-Cursor', 'Link', 'X-Manifest-Copy-Age-Ms'] as const;
 
@@ -53,6 +54,7 @@ export const listInstances = {
   path: '/services',
   summary: 'List instances of all services',
   description: 'Returns the instances that match all filters, sorted by name and id.',
+  headers: lookupRequestHeaders,
   query: [
     ...instanceFilters,
     ...serviceFilters,
@@ -76,7 +78,8 @@ export const getService = {
   path: '/services/{name}',
   summary: 'Get a service',
   description:
-    'Returns an object if the service has one instance, and an array if it has several. Healthy instances come first.',
+    "Returns the instances that the caller's environment reaches: an object if there is one, and an array if there are several. Healthy instances come first. A filter that names an environment or an instance replaces that choice.",
+  headers: lookupRequestHeaders,
   query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
   responses: readResponses('One instance or several.', 'OneOrMoreInstances', lookupHeaders),
   errors: ['not_found', 'service_not_found', 'rate_limit_exceeded'],
@@ -90,7 +93,9 @@ export const getServiceInstances = {
   isFrequent: true,
   path: '/services/{name}/instances',
   summary: 'List the instances of a service',
-  description: 'Always returns an array. Healthy instances come first. The array is empty if there is no instance.',
+  description:
+    'Always returns an array, with the instances of all standard environments. Healthy instances come first. The array is empty if there is no instance.',
+  headers: lookupRequestHeaders,
   query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
   responses: readResponses('The instances.', 'ShownInstances', lookupHeaders),
   errors: ['not_found', 'rate_limit_exceeded'],
@@ -226,7 +231,8 @@ export const findCapabilities = {
   prefixes: ['/v1'],
   summary: 'Find services by a task',
   description:
-    'Ranks the services that are up by their names, descriptions, tags and tools, and returns one instance of each.',
+    'Ranks the services that are up by their names, descriptions, tags and tools, and returns one instance of each that the caller reaches.',
+  headers: lookupRequestHeaders,
   query: ['task', 'interface', 'version', 'environment', 'limit', 'consistency'],
   limit: searchLimit.default(defaultCapabilityLimit),
   responses: readResponses('One instance of each service, best first.', 'ShownInstances', visibilityHeaders),
