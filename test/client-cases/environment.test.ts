@@ -2,10 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { systemFacilities } from '../../src/client/calls/facilities.ts';
-import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { checkedEnvironment } from '../../src/client/discovery/own-environment.ts';
-import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type ClientSettings, ManifestClient } from '../../src/client/index.ts';
 import type { Environment, InstanceRecord } from '../../src/shared/replicated/records.ts';
@@ -14,12 +11,11 @@ import { useIdleClock } from '../client/idle-clock.ts';
 
 useIdleClock();
 
-import { record } from '../client/scripted-watch.ts';
-
 interface Given {
   readonly id: string;
   readonly environment?: Environment;
   readonly tags?: string[];
+  readonly manifest_shared?: boolean;
   readonly region?: string;
 }
 
@@ -49,7 +45,7 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
       onTestFinished(() => client.close());
       return client;
     };
-    const writer = connect();
+    const writer = connect({ environment: '' });
     const put = async ({ id, region, ...metadata }: Given) => {
       if (!region) await writer.register({ ...web, id, metadata });
       else await registry.setRegion(region, [{ ...web, id: id.slice(region.length + 1), metadata, status: 'up' }]);
@@ -143,12 +139,14 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
     }
   });
 
-  test('a client in staging uses a leader without an environment only while staging has no instance', async () => {
+  test('a client in staging uses a leader of production only if it is shared, and while staging has no instance', async () => {
     const { connect, writer, put } = await start();
     await writer.register({ ...web, id: 'a', candidate: true });
     const client = connect({ environment: 'staging' });
     using view = await client.follow().ready();
-    expect(view.leader('web')?.id).toBe('a');
+    expect(view.leader('web')).toBeNull();
+    await writer.update({ name: 'web', id: 'a', metadata: { manifest_shared: true } });
+    await expect.poll(() => view.leader('web')?.id).toBe('a');
     expect(idsOf(await client.getInstances('web', { leader: true }))).toEqual(['a']);
     expect(view.leader('web', 'staging')).toBeNull();
     expect(await client.getInstances('web', { leader: true, environment: 'staging' })).toEqual([]);
@@ -156,34 +154,6 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
     await expect.poll(() => view.leader('web')).toBeNull();
     expect(await client.getInstances('web', { leader: true })).toEqual([]);
   });
-});
-
-test('after a loss of data, an instance of staging does not replace the last known instances of production', () => {
-  const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
-  const contents = new ViewContents({}, undefined, () => {}, awaited, {
-    environment: 'production',
-    reachedUnfiltered: () => undefined,
-  });
-  for (const environment of ['production', 'staging'] as const) {
-    contents.beginState(true);
-    contents.addToState({ ...record('web', environment, 1), metadata: { environment } });
-    contents.completeState({ confirmedAtMs: 0, untilMs: 1 });
-    expect(idsOf(contents.shown.get('web'))).toEqual(['production']);
-  }
-});
-
-test('after a loss of data, the return of the base does not replace the last known instances of a preview', () => {
-  const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
-  const scope = { environment: 'pr-12-on-staging', reachedUnfiltered: () => undefined } as const;
-  const contents = new ViewContents({}, undefined, () => {}, awaited, scope);
-  for (const environment of ['pr-12-on-staging', 'staging'] as const) {
-    contents.beginState(true);
-    contents.addToState({ ...record('web', environment, 1), metadata: { environment } });
-    contents.completeState({ confirmedAtMs: 0, untilMs: 1 });
-    expect(idsOf(contents.shown.get('web'))).toEqual(['pr-12-on-staging']);
-  }
-  contents.dropExpired(1);
-  expect(idsOf(contents.shown.get('web'))).toEqual(['staging']);
 });
 
 describe('the name of an environment', () => {

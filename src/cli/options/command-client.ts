@@ -1,5 +1,4 @@
-import type { FollowOptions, ServiceView } from '../../client/discovery/service-view.ts';
-import { ManifestClient, type ReadRequestOptions } from '../../client/index.ts';
+import { type FollowOptions, ManifestClient, type ReadRequestOptions, type ServiceView } from '../../client/index.ts';
 import { allEnvironments } from '../../shared/replicated/environment-names.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';

@@ -67,7 +67,7 @@ export class BalancedCall {
     // Another instance could accept a write that belongs to the linked one, such as the next part of an upload.
     const linked = safeMethods.has(method) ? this.#linked?.chooseReader(balancer, this.#request) : this.#linked?.target;
     const target = linked ?? this.#owner ?? balancer.choose();
-    if (!target) throw noInstance(balancer.name, balancer.settings.interface, balancer.spellings);
+    if (!target) throw noInstance(balancer);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;
     this.#target = target;
@@ -205,8 +205,9 @@ function findLinked(balancer: Balancer, address: string, mayLeave: boolean): Lin
   return target && new LinkedInstance(target, balancer, mayLeave);
 }
 
-export function noInstance(name: string, type: string, spellings: readonly string[] = []): RegistryError {
+function noInstance({ name, settings, spellings }: Balancer): RegistryError {
   const clash = spellings.length > 1 ? ` ${clashText(name, spellings)}` : '';
-  const message = `This caller finds no instance of the service '${name}' with an HTTP address in the interface ${type}. Check the name, the caller's environment and its filters. "chora-manifest why" explains a service that is down.${clash}`;
+  const advice = `Check the name, the caller's environment and its filters. "chora-manifest why" explains a service that is down.`;
+  const message = `This caller finds no instance of the service '${name}' with an HTTP address in the interface ${settings.interface}. ${settings.refusal?.() ?? advice}${clash}`;
   return new RegistryError('service_not_found', message, { value: name });
 }

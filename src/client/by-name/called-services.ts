@@ -2,13 +2,11 @@
 
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
-import { formatList } from '../../shared/base/text/formats.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
-import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
+import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { queryCopy } from '../calls/arguments.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
-import { warnFirst } from '../calls/warnings.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 import { Balancer, type BalancerSettings } from './balancer.ts';
 import {
@@ -18,7 +16,7 @@ import {
   type Selection,
   servicesInView,
 } from './followed-services.ts';
-import { reporterOf, reportingClients } from './reporting-client.ts';
+import { reporterOf } from './reporting-client.ts';
 import { Rereading, readMs } from './rereading.ts';
 import { ReturnedRedirects } from './returned-redirects.ts';
 import { isAddress, KnownAddresses, type Link, resolveLink } from './service-urls.ts';
@@ -49,7 +47,8 @@ export class CalledService {
   #firstUnfilteredRead: Promise<void> | undefined;
 
   constructor(source: InstanceSource, selection: Selection, settings: BalancerSettings) {
-    this.balancer = new Balancer(selection.name, settings);
+    const refusal = () => source.viewOf(selection)?.refusalOf(selection.name);
+    this.balancer = new Balancer(selection.name, { ...settings, refusal });
     this.redirects = new ReturnedRedirects(this.balancer);
     this.#source = source;
     this.#selection = selection;
@@ -85,7 +84,7 @@ export class CalledService {
     if (own.has(address)) return undefined;
     const isOutside = (record: InstanceRecord) =>
       record.name === name && !own.has(record.interfaces[settings.interface] ?? '');
-    this.#outsiders ??= new Balancer(name, { ...settings, onMixedEnvironments: undefined });
+    this.#outsiders ??= new Balancer(name, settings);
     this.#outsiders.update(this.#source.all().filter(isOutside));
     return this.#outsiders;
   }
@@ -208,13 +207,7 @@ function newGroup(source: object, { interface: type, zone, reportAs }: Preferenc
     zone,
     facilities: systemFacilities,
     reporter: reporterOf(source, reportAs),
-    onMixedEnvironments: reportingClients.get(source)?.environment ? undefined : warnOfMixedEnvironments,
     onNewAddress: (name, address) => addresses.add(name, address),
   };
   return { settings, addresses, services: new RecentMap(maxBalancers) };
-}
-
-function warnOfMixedEnvironments(service: string, environments: readonly Environment[]): void {
-  const text = `The calls to the service "${service}" go to instances in ${formatList(environments)}, because the client has no environment. Set MANIFEST_ENVIRONMENT, or the client's option environment.`;
-  warnFirst(text, 'ManifestEnvironmentWarning');
 }

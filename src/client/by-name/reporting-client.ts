@@ -1,15 +1,15 @@
 /** Connects reporters with a client, which gives them their name and sends their reports. */
 
 import type { CallingService } from '../../shared/model/causes/call-reports.ts';
-import type { Environment } from '../../shared/replicated/records.ts';
 import { withId } from '../calls/arguments.ts';
 import { type Facilities, systemFacilities } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
+import type { OwnCaller } from '../discovery/own-caller.ts';
 import { Reporter } from './reporter.ts';
 
 export interface ReportingClient {
   readonly calls: RegistryCalls;
-  readonly environment: Environment | undefined;
+  readonly caller: OwnCaller;
   /** The instance that the client has registered last. A permanent instance stands for another program. */
   instance?: CallingService;
   /** The reporters, by the option `reportAs`. */
@@ -35,12 +35,23 @@ export function reporterOf(source: object, name: string | false | undefined): Re
 }
 
 function newReporter(reporting: ReportingClient, name: string | undefined): Reporter {
-  const { calls, environment } = reporting;
+  const { calls, caller } = reporting;
   const { facilities } = calls;
-  const named = name ? withId({ name, environment }, facilities) : undefined;
+  const named = name ? withId({ name, environment: caller.environment }, facilities) : undefined;
   return new Reporter({
     facilities: facilities === systemFacilities ? { ...facilities, after: afterInBackground } : facilities,
-    caller: () => (named && name !== reporting.instance?.name ? named : reporting.instance),
+    caller: () => callingServiceOf(reporting, named),
     send: (report) => calls.reportCalls(report),
   });
+}
+
+/** @param named stands for the option `reportAs` */
+export function callingServiceOf(
+  { instance, caller }: ReportingClient,
+  named?: CallingService,
+): CallingService | undefined {
+  const calling = named && named.name !== instance?.name ? named : instance;
+  // A host agent gives its environment to the registrations and the lookups that name none.
+  const environment = calling?.environment ?? caller.toldEnvironment;
+  return calling && environment !== calling.environment ? { ...calling, environment } : calling;
 }

@@ -1,6 +1,6 @@
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { printable, printableLines } from '../../shared/base/text/printable.ts';
-import { emptyVariableProblem, sharedLockNotice } from '../../shared/model/own-preview.ts';
+import { emptyVariableProblem, sharedLockNotice } from '../../shared/model/own-environment.ts';
 import type { Environment, RegistrationBody, RegistrationResult } from '../../shared/replicated/records.ts';
 
 /** The texts that were logged last. Their number is limited, because they name services, and names can keep changing. */
@@ -13,17 +13,10 @@ export function warnOnce({ name, warnings = [] }: Pick<RegistrationResult, 'name
   }
 }
 
-/**
- * Warns once if a client in an environment registers an instance without one, which could then serve production.
- * @param environment `''` if `MANIFEST_ENVIRONMENT` is empty
- */
-export function warnWithoutEnvironment({ name, metadata }: RegistrationBody, environment: string | undefined): void {
-  if (environment === undefined || metadata?.environment) return;
-  const problem =
-    environment === ''
-      ? emptyVariableProblem
-      : `The client is in ${environment}, but the instance has no environment, so clients of every environment can get it. Set metadata.environment, or register with serve.`;
-  warnFirst(`metadata.environment of service "${name}": ${problem}`, 'ManifestRegistrationWarning');
+/** Warns once about an instance without an environment. Call it if `MANIFEST_ENVIRONMENT` is empty. */
+export function warnOfEmptyVariable({ name, metadata }: RegistrationBody): void {
+  if (metadata?.environment) return;
+  warnFirst(`metadata.environment of service "${name}": ${emptyVariableProblem}`, 'ManifestRegistrationWarning');
 }
 
 export function noticeSharedLock(environment: Environment | undefined, ofLock: string | undefined): void {

@@ -264,20 +264,17 @@ test('as the global fetch, it calls services by name, and leaves other hosts to 
   expect(await textOf(fetch('http://billing/'))).toBe('first');
 });
 
-test('only a caller without an environment warns that it mixes two, and does so once', async () => {
+test('calls stay in their environment, and a refusal names the environments that have the service', async () => {
   const { registry, client, add } = await billing('closed');
   for (const environment of ['staging', 'production'])
-    await add(environment, (response) => response.end(), { name: 'mixed', metadata: { environment } });
-  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  const staging = new ManifestClient(registry.url, { environment: 'staging' });
-  onTestFinished(() => {
-    warned.mockRestore();
-    staging.close();
-  });
-  await textOf(fetchByName(staging)('http://mixed/'));
-  expect(warned).not.toHaveBeenCalled();
-  for (const call of [fetchByName(client), fetchByName(client)]) await textOf(call('http://mixed/'));
-  expect(warned.mock.calls).toEqual([
-    [expect.stringContaining('production and staging'), 'ManifestEnvironmentWarning'],
-  ]);
+    await add(environment, (response) => response.end(environment), { name: 'mixed', metadata: { environment } });
+  using staging = new ManifestClient(registry.url, { environment: 'staging' });
+  using development = new ManifestClient(registry.url, { environment: 'development' });
+  for (let round = 0; round < 2; round++) {
+    expect(await textOf(fetchByName(staging)('http://mixed/'))).toBe('staging');
+    expect(await textOf(fetchByName(client)('http://mixed/'))).toBe('production');
+  }
+  await expect(fetchByName(development)('http://mixed/')).rejects.toThrow(
+    /has instances in production and staging, but a caller in development.*manifest_shared/,
+  );
 });
