@@ -1,6 +1,7 @@
 /** This file turns labelled Services and their EndpointSlices into instances. It does no I/O. */
 
 import semver from 'semver';
+import { sharedKey } from '../../shared/model/selector/reach.ts';
 import { longName } from '../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { Omissions, SourceInstance } from '../../shared/replicated/sources/sources.ts';
@@ -106,6 +107,7 @@ class InstanceCollector {
         kubernetes_service: service.metadata.name,
         ...(target.zone && { zone: target.zone }),
         ...(environment && { environment }),
+        ...(given[labels.shared] === 'true' && { [sharedKey]: true }),
       },
       status: target.isServing ? 'up' : 'unhealthy',
       draining: target.isTerminating,

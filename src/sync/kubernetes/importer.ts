@@ -7,7 +7,7 @@ import { withHint } from '../origin-error.ts';
 import { type SyncLog, SyncProblems } from '../problems.ts';
 import { importedSlices, isUpToDate } from './imported-slices.ts';
 import { type KubernetesApi, KubernetesError } from './kubernetes-api.ts';
-import { type EndpointSlice, keyOf, labels, manager, type Service, serviceKeyOf, sourceAnnotation } from './objects.ts';
+import { type EndpointSlice, keyOf, labels, manager, serviceKeyOf, sourceAnnotation } from './objects.ts';
 import type { WatchedLists, WatchedNamespace } from './watched-lists.ts';
 
 /** Changes within this time are joined, which limits the load that a busy registry causes in Kubernetes. */
@@ -19,7 +19,7 @@ export interface ImporterOptions {
   readonly lists: WatchedLists;
   readonly holder: Pick<SourceHolder, 'isHolder' | 'subscribe'>;
   /** This view has all instances of the registry. */
-  readonly view: Pick<ServiceView, 'get' | 'next' | 'state' | 'lastError' | 'rejection'>;
+  readonly view: Pick<ServiceView, 'get' | 'claimsOn' | 'next' | 'state' | 'lastError' | 'rejection'>;
   readonly source: string;
   readonly namespaces: readonly string[];
   readonly log: SyncLog;
@@ -77,16 +77,17 @@ export class Importer {
   }
 
   async #compare(namespace: WatchedNamespace, signal: AbortSignal): Promise<void> {
-    const { api, lists, holder, source } = this.#options;
+    const { api, lists, holder, source, view } = this.#options;
     const present = new Map(namespace.slices.items);
     const wanted: EndpointSlice[] = [];
     const problems: string[] = [];
     for (const service of namespace.services.items.values()) {
       // The garbage collector removes the slices of a deleted Service, and must not find new ones.
       if (service.metadata.deletionTimestamp) continue;
-      const records = this.#recordsFor(service);
+      const name = service.metadata.labels?.[labels.import] ?? '';
+      const records = this.#recordsOf(name);
       if (records === null) return;
-      const imported = importedSlices(source, service, records);
+      const imported = importedSlices(source, service, records, view.claimsOn(name));
       wanted.push(...imported.slices);
       for (const problem of imported.problems) problems.push(problem);
     }
@@ -117,9 +118,9 @@ export class Importer {
   }
 
   /** Returns `null` if the view has no state yet, or only an outdated one. */
-  #recordsFor({ metadata }: Service): readonly InstanceRecord[] | null {
+  #recordsOf(name: string): readonly InstanceRecord[] | null {
     try {
-      return this.#options.view.get(metadata.labels?.[labels.import] ?? '');
+      return this.#options.view.get(name);
     } catch (error) {
       if (error instanceof RegistryError) return null;
       throw error;

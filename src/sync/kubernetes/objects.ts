@@ -5,6 +5,7 @@ export const labels = {
   import: 'chora-manifest/import',
   port: 'chora-manifest/port',
   environment: 'chora-manifest/environment',
+  shared: 'chora-manifest/shared',
   version: 'app.kubernetes.io/version',
   serviceName: 'kubernetes.io/service-name',
   managedBy: 'endpointslice.kubernetes.io/managed-by',

@@ -97,6 +97,7 @@ function start(cluster: Cluster, exported: string[], imported: string[] = [], ea
   };
   const view = {
     get: () => [record('a', '192.0.2.9:1')],
+    claimsOn: () => undefined,
     next: () => new Promise<void>(() => {}),
     state: 'live',
     lastError: null,

@@ -134,8 +134,10 @@ describe('the importer', () => {
     const subscribe = vi.fn((_listener: (event: SourceHolderEvent) => void) => () => {});
     const holder = { isHolder, subscribe };
     const get = vi.fn(records);
+    const claims: { current?: readonly string[] | undefined } = {};
     const view = {
       get,
+      claimsOn: () => claims.current,
       next: () => new Promise<void>(() => {}),
       state: 'live',
       lastError: null,
@@ -144,7 +146,7 @@ describe('the importer', () => {
     const lists = new WatchedLists(api, contextFor({ originResponds: () => {} }, log, signal));
     void new Importer({ api, lists, holder, view, log, source, namespaces: ['shop'] }).run(signal);
     const wake = () => subscribe.mock.lastCall?.[0]({ type: 'holding', isHolder: holder.isHolder });
-    return { api, log, holder, get, wake };
+    return { api, log, holder, get, claims, wake };
   }
 
   test('writes only as the holder, deletes last, and keeps the slices of another source', async () => {
@@ -157,6 +159,18 @@ describe('the importer', () => {
     wake();
     await until(() => api.writes).toEqual(['apply 1', 'delete old']);
     expect(log.warn.mock.calls).toEqual([[expect.stringContaining('kubectl delete endpointslice foreign')]]);
+  });
+
+  test('imports staging only when the claim of production has ended', async () => {
+    const { api, claims, wake } = importing(() => [
+      record('s', '192.0.2.1:1', { metadata: { environment: 'staging' } }),
+    ]);
+    claims.current = ['production', 'staging'];
+    await until(() => api.writes).toContain('delete old');
+    expect(api.writes).not.toContain('apply 1');
+    claims.current = undefined;
+    wake();
+    await until(() => api.writes).toContain('apply 1');
   });
 
   test('deletes nothing while it does not know the instances of the registry', async () => {

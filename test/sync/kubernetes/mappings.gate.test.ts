@@ -29,6 +29,14 @@ describe('the export', () => {
     ]);
   });
 
+  test.each([
+    ['true', true],
+    ['false', undefined],
+  ])('with the label for sharing set to %s, manifest_shared is %s', (value, shared) => {
+    const { instances } = exported([slice('a', one)], service('web', { 'chora-manifest/shared': value }));
+    expect(instances.map(({ metadata }) => metadata?.manifest_shared)).toEqual([shared]);
+  });
+
   test.each(['latest', 'v1.2.3', '1.2'])('replaces the version %s', (version) => {
     const { instances } = exported([slice('a', one)], service('web', { 'app.kubernetes.io/version': version }));
     expect(instances[0]?.version).toBe('0.0.0');
@@ -245,7 +253,8 @@ describe('the import', () => {
   });
 
   test.each([
-    [undefined, [1, 2]],
+    [undefined, [1]],
+    ['production', []],
     ['staging', [2]],
     ['staging-qa', [3]],
     ['staging-uat', []],
@@ -260,6 +269,26 @@ describe('the import', () => {
     );
     const importing = service('db', { ...label, ...(environment && { 'chora-manifest/environment': environment }) });
     expect(endpointsOf(records, importing)).toEqual(numbers.map((number) => `http 192.0.2.${number} 1 ready`));
+  });
+
+  test.each([
+    [undefined, 'production'],
+    ['pr-12-on-staging', 'pr-12-on-staging'],
+  ])('imports nothing of staging for the environment %s while %s claims the service', (environment, claimant) => {
+    // The record still names the claim after its end, because that end changes no record.
+    const claims = [claimant, 'staging'];
+    const records = [record('s', '192.0.2.1:1', { metadata: { environment: 'staging' }, claims })];
+    const importing = service('db', { ...label, ...(environment && { 'chora-manifest/environment': environment }) });
+    const endpoints = (current?: string[]) =>
+      importedSlices('k1', importing, records, current).slices.flatMap((each) => each.endpoints ?? []);
+    expect(endpoints(claims)).toEqual([]);
+    expect(endpoints()).toMatchObject([{ addresses: ['192.0.2.1'] }]);
+  });
+
+  test('imports only the shared instances of production into another environment', () => {
+    const records = [record('a', '192.0.2.1:1'), record('b', '192.0.2.2:1', { metadata: { manifest_shared: true } })];
+    const staging = service('db', { ...label, 'chora-manifest/environment': 'staging' });
+    expect(endpointsOf(records, staging)).toEqual(['http 192.0.2.2 1 ready']);
   });
 
   test('splits more than 1,000 endpoints into several slices', () => {
