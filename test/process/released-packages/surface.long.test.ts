@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { buildPackage, compiler } from './packages.ts';
-import { entryPoints, exportsOf, generic, surface } from './surface.ts';
+import { entryPoints, exportsOf, generic, removedExports, surface } from './surface.ts';
 
 /** @returns what a program of Node.js prints, even if it fails */
 async function outputOf(parameters: readonly string[], cwd: string): Promise<string> {
@@ -40,11 +40,6 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
 declare function none<T extends never>(): void;
 `;
 
-/** The changelog announces that these names are gone. The user docs of the latest release show none of them. */
-const removedExports = [
-  ...['ManifestGrpcClient', 'GrpcClientOptions', 'ClientCallOptions', 'Hold', 'ReadAnswer', 'RegistryService'],
-  ...['ClusterService', 'CallOptions', 'ReadOptions', 'StatusOptions', 'WatchOptions'],
-];
 const removedLines = removedExports.flatMap((name) =>
   ['declares', 'has'].map((verb) => `client/grpc/index ${verb} ${name}`),
 );

@@ -10,7 +10,7 @@ import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { temporaryDirectory } from '../programs/program.ts';
 import { buildPackage, compiler } from './packages.ts';
-import { entryPoints, exportsOf, generic } from './surface.ts';
+import { entryPoints, exportsOf, generic, removedExports } from './surface.ts';
 
 const run = promisify(execFile);
 
@@ -71,6 +71,7 @@ test('each value that a program has built for a released type still fits that ty
     const names = exportsOf(join(release, `dist/${entry}.d.ts`)).filter((name) => /^[A-Z]/.test(name));
     const conversions = names
       .filter((name) => !nominal.test(name))
+      .filter((name) => entry !== 'client/grpc/index' || !removedExports.includes(name))
       .map((name) => (generic.test(name) ? `${name}<string>` : name))
       .map((type) => `(value: Old${at}.${type}): New${at}.${type} => value;`);
     return [
