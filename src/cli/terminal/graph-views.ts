@@ -70,7 +70,7 @@ export function renderTree(
 
 function markBorrowed({ verdict }: Judged, environment: string | undefined): string {
   if (!verdict || !isBorrowed(verdict, environment)) return '';
-  const lender = namedEnvironmentOf(verdict) ?? 'instances without an environment, usually production';
+  const lender = namedEnvironmentOf(verdict) ?? 'production';
   return ` (borrowed from ${printable(lender)})`;
 }
 

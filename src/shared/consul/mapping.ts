@@ -84,13 +84,13 @@ export function metaProblems(meta: ConsulDefinition['meta']): readonly string[] 
       return `The dependency ${JSON.stringify(mistaken.trim())} is not the name of a service. Separate names with commas.`;
     }
     if (key !== 'environment' && /^env(ironment)?$/i.test(key) && !meta.environment?.trim() && !kept.environment) {
-      return `The key ${JSON.stringify(key)} sets no environment, so callers in every environment can reach the service. Use the key "environment".`;
+      return `The key ${JSON.stringify(key)} sets no environment, so the service belongs to production. Use the key "environment".`;
     }
     if (Object.hasOwn(kept, key)) return [];
     if (key === 'environment') {
       const meant = suggestedEnvironment(value);
       const further = isFurther(meant) ? `, or set the key "${environmentKey}" to "${meant}"` : '';
-      return `The environment ${JSON.stringify(value)} is unknown, so the service has no environment, and callers in every environment can reach it. Use development, staging or production${further}.`;
+      return `The environment ${JSON.stringify(value)} is unknown, so the service has no environment, and belongs to production. Use development, staging or production${further}.`;
     }
     const rule = metadataSchema.safeParse({ [key]: value }).error?.issues[0]?.message;
     const cause = rule

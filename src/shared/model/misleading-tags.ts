@@ -24,7 +24,7 @@ function problemOfTag(tag: string, environment: Environment | undefined): string
   const named = environmentOfTag(tag);
   if (named === undefined || named === environment) return undefined;
   if (environment === undefined)
-    return `The tag "${tag}" sets no environment, so callers in every environment can reach the instance. Set its environment to ${named}, or rename the tag.`;
+    return `The tag "${tag}" sets no environment, so the instance belongs to production. Set its environment to ${named}, or rename the tag.`;
   // A lookup of a further environment, or by a label such as `staging`, never finds a second environment.
   if (isFurther(environment) || isFurther(named) || namesEnvironment(tag)) return undefined;
   return `The tag "${tag}" is also a name of the environment ${named}, so a lookup by that tag in DNS, xDS or Consul's API can find instances there too. Rename the tag, or add the label ${environment} to the lookup.`;

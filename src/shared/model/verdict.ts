@@ -5,13 +5,14 @@
 
 import { formatList } from '../base/text/formats.ts';
 import { type Phrase, phrase, typed } from '../base/text/phrases.ts';
-import { isFurther, isPreview } from '../replicated/environment-names.ts';
+import { isPreview } from '../replicated/environment-names.ts';
 import { membersService } from '../replicated/members-service.ts';
 import { standsForNodes } from '../replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../replicated/records.ts';
 import { notChecked } from './checks/not-checked.ts';
 import type { Unserved } from './overview.ts';
-import { reachedAmong } from './selector/report-reach.ts';
+import type { Caller } from './selector/caller.ts';
+import { isWithin, type Placed, reachOf } from './selector/reach.ts';
 
 interface StateRow {
   /** What people read. `verdictText` adds the environment and the region. */
@@ -167,8 +168,12 @@ export interface EnvironmentVerdict {
    * environment, or has other instances that name production.
    */
   readonly environment?: Environment | undefined;
-  /** True if the instances only count as production, so that the verdict holds for every environment without its own. */
+  /** True if the instances name no environment, and only count as production. */
   readonly environment_assumed?: boolean | undefined;
+  /** The verdict also holds for these callers if their environment lacks the service: `all`, or those in `development`. */
+  readonly shared_with?: string | undefined;
+  /** True if production does not claim the service, so that callers without an environment get staging and development too. */
+  readonly unclaimed?: boolean | undefined;
   /** The number of local instances that are up and do not drain. */
   readonly serving: number;
   /** The number of local instances that are unhealthy, or that were lost and whose places are still vacant. */
@@ -239,30 +244,42 @@ export function namedEnvironmentOf({ environment, environment_assumed }: Environ
   return environment_assumed ? undefined : environment;
 }
 
+/** Returns the verdicts on the instances that a caller gets. A verdict stands for its environment, even without instances. */
+function reachedVerdicts(verdict: Verdict, caller: Caller): EnvironmentVerdict[] {
+  const all = verdictsOf(verdict);
+  const placed = all.map((each): Placed => {
+    const claimsProduction = (each.environment ?? assumedEnvironment) === assumedEnvironment && !each.unclaimed;
+    return { environment: namedEnvironmentOf(each), sharedWith: each.shared_with, claimsProduction };
+  });
+  const reach = reachOf(caller, placed);
+  return all.filter((_each, at) => isWithin(reach, placed[at] as Placed));
+}
+
 /** Narrows a verdict to one environment. The result is about the instances that a caller there reaches. */
 export function verdictIn(verdict: Verdict, environment: string | undefined): Verdict {
   if (environment === undefined) return verdict;
-  const [found] = reachedAmong(verdictsOf(verdict), environment, namedEnvironmentOf);
+  const found = bestOf(reachedVerdicts(verdict, environment as Environment));
   if (found) return found;
   // Outside the previews, a service that runs only in them has the verdict of one that has never run.
   const runsOnlyInPreviews = !isPreview(environment) && verdictsOutsidePreviews(verdict).length === 0;
   return runsOnlyInPreviews ? notRunning : { ...notRunning, environment: environment as Environment };
 }
 
+const bestOf = (reached: readonly EnvironmentVerdict[]) =>
+  reached.find(({ serving }) => serving > 0) ?? reached.find(serves) ?? reached[0];
+
 /**
  * Returns the verdict on a dependency as its dependent sees it. A dependent in several environments gets the view from
- * production, or else from the one that matters most. A dependent without an environment reaches all instances outside
- * the further environments.
+ * production, or else from the one that matters most.
  */
 export function verdictFor(dependent: Verdict | undefined, dependency: Verdict): Verdict {
   const judged = !dependent ? [] : isPreview(dependent.environment) ? [dependent] : verdictsOutsidePreviews(dependent);
   const own = judged.flatMap((each) => namedEnvironmentOf(each) ?? []);
   const all = verdictsOf(dependency);
   const caller = own.includes('production') ? 'production' : own[0];
-  const visible = all.filter(({ environment }) => !isFurther(environment));
   const chosen: EnvironmentVerdict = caller
     ? verdictIn(dependency, caller)
-    : (visible.find(serves) ?? visible[0] ?? notRunning);
+    : (bestOf(reachedVerdicts(dependency, 'plain')) ?? notRunning);
   const others = all.filter(({ environment }) => environment !== chosen.environment);
   return others.length > 0 ? { ...chosen, others } : dependency;
 }

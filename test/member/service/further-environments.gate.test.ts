@@ -84,6 +84,21 @@ test.each([
   },
 );
 
+test.each([false, true])(
+  'the failed calls of staging to an instance of production count if it is shared: %s',
+  async (isShared) => {
+    const { registry } = running.member;
+    const name = `shared-${isShared}`;
+    const { lease_id } = await running.register(name, 'a', '127.0.0.1:80', { metadata: { manifest_shared: isShared } });
+    const caller = { name: 'shop', id: `to-${name}`, environment: 'staging' } as const;
+    await registry.reportCalls({
+      caller,
+      instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }],
+    });
+    expect(registry.callReports.from(caller)).toHaveLength(Number(isShared));
+  },
+);
+
 test('the mark of serve can have the longest name of an environment', () => {
   const mark = servedAs('billing', `${'1'.repeat(52)}-on-staging`);
   expect(markOf({ [servedAsKey]: mark })).toBe(mark);

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import type { ReadonlyRosters } from '../../../src/projections/roster/rosters.ts';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { timeLimit } from '../../background/time-limit.ts';
@@ -27,7 +26,7 @@ function playIfPossible(stage: Stage, act: Act, profile: Profile) {
   if (/^(ready|host)/.test(act.verb) || stage.state.catalog.find(service, act.id)) stage.play(act, profile);
 }
 
-function overviewOf({ state, history }: Stage, rosters: ReadonlyRosters) {
+function overviewOf({ state, history }: Stage, rosters: Stage['state']['rosters']) {
   return inOneGo(makingOverview(state.catalog, state.position, history.recent, { rosters })).value;
 }
 
@@ -44,7 +43,12 @@ test('an overview that skips finished jobs equals one that judges them', { timeo
       const stage = new Stage();
       const { rosters } = stage.state;
       const all = () => rosters.unsettledServices();
-      const judgingAll = { of: (name: string) => rosters.of(name), unsettledServices: all, notableServices: all };
+      const judgingAll = {
+        of: (name: string) => rosters.of(name),
+        unsettledServices: all,
+        notableServices: all,
+        claims: rosters.claims,
+      };
       for (const act of acts) playIfPossible(stage, act, profile);
       for (const seconds of [1, 700]) {
         stage.wait(seconds);

@@ -7,25 +7,41 @@ import { useVirtualTime } from '../../virtual-time.ts';
 
 useVirtualTime();
 
-const environments = ['production', 'staging', 'development'] as const;
+const environments = ['production', 'staging', 'development', undefined] as const;
 const states = ['absent', 'up', 'failed', 'drained'] as const;
 
 /** Each combination is a service of its own. No service has an instance in development. */
 const combinations = states.flatMap((unnamed) =>
   states.flatMap((production) =>
-    states.map((staging) => ({ name: `db-${unnamed}-${production}-${staging}`, unnamed, production, staging })),
+    states.flatMap((staging) =>
+      [false, true].map((isShared) => ({
+        name: `db-${unnamed}-${production}-${staging}-${isShared}`,
+        unnamed,
+        production,
+        staging,
+        isShared,
+      })),
+    ),
   ),
 );
 
 let running: Awaited<ReturnType<typeof startMember>>;
 let ports = 8_000;
 
-async function add(name: string, state: (typeof states)[number], environment?: string): Promise<void> {
+async function add(
+  name: string,
+  state: (typeof states)[number],
+  environment?: string,
+  isShared = false,
+): Promise<void> {
   if (state === 'absent') return;
   const id = environment ?? 'unnamed';
   const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 600 };
   const lease = state === 'failed' && { permanent: false, ttl };
-  await running.register(name, id, `127.0.0.1:${ports++}`, { metadata: environment ? { environment } : {}, ...lease });
+  await running.register(name, id, `127.0.0.1:${ports++}`, {
+    metadata: { environment, ...(isShared && { manifest_shared: true }) },
+    ...lease,
+  });
   if (state === 'drained') await running.member.registry.setMaintenance({ name, id, draining: true });
 }
 
@@ -36,9 +52,9 @@ async function read(path: string) {
 beforeAll(async () => {
   running = await startMember();
   await Promise.all(
-    combinations.flatMap(({ name, unnamed, production, staging }) => [
-      add(name, unnamed),
-      add(name, production, 'production'),
+    combinations.flatMap(({ name, unnamed, production, staging, isShared }) => [
+      add(name, unnamed, undefined, isShared),
+      add(name, production, 'production', isShared),
       add(name, staging, 'staging'),
       ...environments.map((environment) =>
         running.register(`${environment}-${name}`, 'a', `127.0.0.1:${ports++}`, {
@@ -62,12 +78,13 @@ test.each(environments)('ready and why report whether a client in %s gets a work
     );
     outcomes.add(outcome);
     const { ready } = await read(`services/${environment}-${name}/dependencies`);
-    const { verdict } = await read(`why/${name}?environment=${environment}`);
     // A client uses a drained instance as its last resort. That instance works, although it does not count as serving.
     const works = outcome === 'up' || outcome === 'drained';
-    expect
-      .soft({ ready, serves: verdict?.serving > 0 }, `${name}: ${outcome}`)
-      .toEqual({ ready: works, serves: outcome === 'up' });
+    expect.soft(ready, `${name}: ${outcome}`).toBe(works);
+    // Without an environment, `why` is about all environments.
+    if (!environment) continue;
+    const { verdict } = await read(`why/${name}?environment=${environment}`);
+    expect.soft(verdict?.serving > 0, `${name}: ${outcome}`).toBe(outcome === 'up');
   }
   expect([...outcomes]).toEqual(expect.arrayContaining(['up', 'unhealthy', 'service_not_found']));
 });

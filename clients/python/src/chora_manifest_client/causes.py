@@ -27,6 +27,10 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     min_up: int
     #: True if the instances name no environment, and only count as production.
     environment_assumed: bool
+    #: The verdict also holds for these callers if their environment lacks the service: ``all``, or ``development``.
+    shared_with: str
+    #: True if production does not claim the service, so that callers without an environment get the others too.
+    unclaimed: bool
     #: Number of instances that count towards min_up, if it differs from serving.
     counting: int
     #: Number of new or restarted instances that are not ready yet.

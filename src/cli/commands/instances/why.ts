@@ -34,7 +34,7 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
         'It states first what the history has recorded, and calls a guess likely. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
-    .option('--environment <NAME>', 'consider only the instances of this environment', once)
+    .option('--environment <NAME>', 'consider only the instances that a caller in this environment reaches', once)
     .option('--stale', 'also works while the registry has no leader; the latest changes can be missing');
   addConnectionOptions(command, ['lines', 'json', 'yaml'])
     .addExamples(`

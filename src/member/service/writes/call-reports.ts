@@ -1,11 +1,11 @@
 /** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
 
 import type { CallReportStore } from '../../../projections/history/call-report-store.ts';
+import { reaches, type Sharing } from '../../../projections/views/reach.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CallingService, InstanceCalls } from '../../../shared/model/causes/call-reports.ts';
 import { outsideEnvironments } from '../../../shared/model/environment-errors.ts';
-import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { parseCallReport } from '../../../shared/model/validation/call-report-request.ts';
 import { coversEnvironment, crossingOf } from '../../../shared/replicated/access/environments.ts';
@@ -14,22 +14,23 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
 import type { MemberContext } from '../../context/member-context.ts';
+import { sharingOf } from '../reach-fields.ts';
 
 type State = MemberContext['state'];
 
 /** @throws RegistryError if the report is invalid, or if the token may not speak for its caller */
 export function noteCallReport(
-  { state, facilities }: MemberContext,
+  context: MemberContext,
   callReports: CallReportStore,
   input: unknown,
   options: ServedOptions,
 ): void {
+  const { state, facilities } = context;
   const { caller, instances } = parseCallReport(input);
   checkCaller(state, caller, options);
   const known = instances.flatMap((calls) => {
-    const key = reachedInstance(state, caller, calls);
+    const key = reachedInstance(state, sharingOf(context), caller, calls);
     return key ? { ...calls, name: key.name, id: key.id } : [];
   });
   const { source, client = '', sender = '' } = options;
@@ -60,7 +61,12 @@ function checkCaller({ catalog }: State, caller: CallingService, { environments,
  * Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. Calls
  * between a preview and the outside do not count, because a broken preview must raise no alarm about other environments.
  */
-function reachedInstance(state: State, caller: CallingService, { name, id }: InstanceCalls): InstanceKey | undefined {
+function reachedInstance(
+  state: State,
+  sharing: Sharing,
+  caller: CallingService,
+  { name, id }: InstanceCalls,
+): InstanceKey | undefined {
   const service = state.catalog.service(name);
   const listed = service?.headerOf(id)?.registration;
   const tombstone = listed ? undefined : state.tombstone(name, id);
@@ -70,8 +76,11 @@ function reachedInstance(state: State, caller: CallingService, { name, id }: Ins
   const ends = [own ?? environment, placed?.metadata.environment];
   if (ends.some(isPreview) && ends[0] !== ends[1]) return undefined;
   if (environment === undefined) return listed ?? tombstone;
-  const runsIn = (step: Environment): boolean => Boolean(service?.sizeIn(step));
-  if (placed) return isReached(placed.metadata.environment, environment, runsIn) ? (listed ?? tombstone) : undefined;
+  if (placed) {
+    const facts = { catalog: state.catalog, rosters: state.rosters, sharing };
+    const registration = listed ?? { name, metadata: placed.metadata };
+    return reaches(facts, environment, { registration }) ? (listed ?? tombstone) : undefined;
+  }
   // Most tombstones have no environment. They count only if the service runs in no other environment.
   return service?.environments.some((other) => other !== environment && !isPreview(other)) ? undefined : tombstone;
 }

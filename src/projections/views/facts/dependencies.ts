@@ -3,8 +3,15 @@
 import { groupBy } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type Phrase, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
-import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../../shared/model/verdict.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import {
+  namedEnvironmentOf,
+  serves,
+  type Verdict,
+  verdictFor,
+  verdictIn,
+  verdictsOf,
+  verdictText,
+} from '../../../shared/model/verdict.ts';
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Verdicts } from '../verdict/index.ts';
@@ -12,6 +19,7 @@ import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
+import { describingBoundary } from './boundary.ts';
 import { beginningsOf, findingEndedOutage } from './changes.ts';
 import { findingPreviewLoss } from './preview-loss.ts';
 import { maxReasons } from './reasons.ts';
@@ -30,14 +38,16 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
   const outages: FoundFact[] = [];
   for (const name of names) {
     if (slice.isOver(longStep)) yield;
-    for (const each of listDependencies(scene.catalog.service(name), own?.environment))
-      if (names.size < maxDependencies) names.add(each);
     if (name === scene.service) continue;
     const whole = yield* verdicts.judgingOnce(name);
     const verdict = own?.environment ? verdictIn(whole, own.environment) : verdictFor(undefined, whole);
+    for (const each of listDependencies(scene.catalog.service(name), verdict))
+      if (names.size < maxDependencies) names.add(each);
     const subject = { service: name, verdict, history: scene.history };
     const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
     outages.push(...ended, ...(yield* findingLossInPreview(scene, name, verdict)));
+    const refusal = direct.has(name) && !serves(verdict) && (yield* describingBoundary(scene, name, own?.environment));
+    if (refusal) outages.push({ kind: 'dependency', subject: name, service: name, text: refusal });
     const text = troubleText(verdict, whole, direct.has(name));
     const state = text ? { text } : direct.has(name) && ended.length === 0 && describeServing(scene, name, verdict);
     const isKnown =
@@ -57,19 +67,18 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
   return [...states, ...outages.slice(0, maxReasons)];
 }
 
-/** Returns the dependencies of one instance of a service. The instances of a preview count only for callers in it. */
-function listDependencies(service: ListedService | undefined, caller: string | undefined): readonly string[] {
-  const isInPreview = isPreview(caller) && Boolean(service?.sizeIn(caller ?? ''));
-  for (const instance of service?.headers() ?? []) {
-    const { environment } = instance.registration.metadata;
-    if (isInPreview ? environment === caller : !isPreview(environment)) return dependenciesOf(instance);
-  }
+/** Returns the dependencies of one of the instances that a verdict is about. */
+function listDependencies(service: ListedService | undefined, verdict: Verdict): readonly string[] {
+  if (verdict.state === 'stopped') return [];
+  const environment = namedEnvironmentOf(verdict);
+  for (const instance of service?.headers() ?? [])
+    if (instance.registration.metadata.environment === environment) return dependenciesOf(instance);
   return [];
 }
 
 function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {
-  const { catalog, history, verdict } = scene;
-  const loss = yield* findingPreviewLoss(history.ofService(name), verdict.environment, reached, catalog.service(name));
+  const { history, verdict } = scene;
+  const loss = yield* findingPreviewLoss(scene, name, history.ofService(name), verdict.environment, reached);
   return loss ? [{ ...loss, kind: 'dependency', subject: name, service: name, ...phrase`Its dependency ${loss}` }] : [];
 }
 

@@ -31,6 +31,7 @@ import { findingMoves } from './changes.ts';
 import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts, findingNotChecked } from './instances.ts';
+import { lacksInPreview } from './preview-loss.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
@@ -59,6 +60,8 @@ export class Facts {
     for (const [at, each] of verdictsOf(verdict).entries()) {
       // A service can have a hundred previews, and none of them explains its alarm.
       if (verdict.needs_attention && isPreview(each.environment)) continue;
+      // The loss of a preview concerns only a question about that preview.
+      if (at > 0 && lacksInPreview(this.#records, service, each.environment)) continue;
       const own = yield* this.#listingIn(yield* this.#preparing(service, each, events));
       const where = each.environment ? `In ${each.environment}` : 'Without an environment';
       const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);

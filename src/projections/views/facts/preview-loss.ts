@@ -1,17 +1,18 @@
-/** A preview that loses its last instance of a service falls back to its base. Its tests may then pass on the wrong code. */
+/** Finds the loss of a preview's last instance of a service. A preview has no roster, so only the history shows that loss. */
 
 import { atMost } from '../../../shared/base/lazy-list.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
-import { stepsOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
-import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
+import { type ReachFacts, reachFor } from '../reach.ts';
+import { reachedTallies, tallying } from '../verdict/tally.ts';
 import { environmentOf, isCrash } from '../why/losses.ts';
 import { removalClauseOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact } from './scene.ts';
@@ -25,40 +26,33 @@ export function isUnplannedRemoval({ type, reason }: Pick<RegistryEvent, 'type' 
   return reason === lostIdReason || isCrashReason(readReason(reason));
 }
 
-/** Whether a caller in a preview gets the verdict of another environment, or finds nothing that runs. */
-export function fallsBack(reached: EnvironmentVerdict, environment: string | undefined): boolean {
-  return isPreview(environment) && (reached.environment !== environment || reached.state === 'stopped');
+/** Returns whether an environment is a preview without an instance of a service. */
+export function lacksInPreview({ catalog }: ReachFacts, service: string, environment: string | undefined): boolean {
+  return environment !== undefined && isPreview(environment) && !catalog.service(service)?.sizeIn(environment);
 }
 
 /**
  * Returns a fact if the last instance of a service in a preview has left without being stopped.
  * @param events the events of the service, with the latest first
  * @param reached the verdict that callers in the preview now get
- * @param listed the instances that the service has now, in all environments
  */
 export function* findingPreviewLoss(
+  facts: ReachFacts,
+  service: string,
   events: Iterable<RegistryEvent>,
-  preview: string | undefined,
+  preview: Environment | undefined,
   reached: EnvironmentVerdict,
-  listed: ListedService | undefined,
 ): Sliced<FoundFact | undefined> {
-  if (preview === undefined || !fallsBack(reached, preview) || listed?.sizeIn(preview)) return undefined;
+  if (!lacksInPreview(facts, service, preview)) return undefined;
   const isOwn = (event: RegistryEvent) => environmentOf(eventHeaderOf(event).instance) === preview;
   const last = yield* finding(atMost(events, maxSkippedEvents), isOwn);
-  return last && isUnplannedRemoval(last) ? describeLoss(last, findFallback(preview, reached, listed)) : undefined;
-}
-
-/** Names the instances that the callers in a preview reach. A verdict does not tell that, because it outlasts its instances. */
-function findFallback(preview: string, reached: EnvironmentVerdict, listed?: ListedService): string | undefined {
-  const unplaced = 'the instances without an environment';
-  if (listed) {
-    const base = stepsOf(preview).find((step) => listed.sizeIn(step) > 0);
-    if (base) return base;
-    const placed = listed.environments.reduce((sum, each) => sum + listed.sizeIn(each), 0);
-    if (placed < listed.size) return unplaced;
-  }
-  const isServedAbroad = reached.region !== undefined && serves(reached);
-  return isServedAbroad ? `${namedEnvironmentOf(reached) ?? unplaced} only in the region ${reached.region}` : undefined;
+  if (!last || !isUnplannedRemoval(last)) return undefined;
+  // A verdict outlasts its instances, so it does not tell whether the callers find any.
+  const tallies = yield* tallying(facts.catalog.service(service));
+  const isFound = reachedTallies(tallies, reachFor(facts, service, preview), facts.sharing).length > 0;
+  const lender = namedEnvironmentOf(reached) ?? 'production';
+  const abroad = reached.region !== undefined && serves(reached) && `${lender} only in the region ${reached.region}`;
+  return describeLoss(last, isFound ? lender : abroad || undefined);
 }
 
 function describeLoss(event: RegistryEvent, fallback: string | undefined): FoundFact {

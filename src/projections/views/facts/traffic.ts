@@ -6,7 +6,6 @@ import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.t
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { unservedText } from '../../../shared/model/advice/unserved.ts';
 import { consulServiceOf } from '../../../shared/model/consul/updated-service.ts';
-import { reachedAmong } from '../../../shared/model/selector/report-reach.ts';
 import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
 import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
@@ -15,8 +14,9 @@ import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { lapseMs } from '../../roster/roster.ts';
+import { reachFor } from '../reach.ts';
 import { canHaveSurplusIds, groupIds } from '../verdict/surplus-ids.ts';
-import { copiesOf, tallying } from '../verdict/tally.ts';
+import { copiesOf, reachedTallies, tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
@@ -52,8 +52,12 @@ function* describingRegions(scene: Scene, region: string): Sliced<Wording> {
     return phrase`Nothing confirms the copy from the region ${region}. ${typed('command', 'chora-manifest sources')} shows the state of its source.`;
   const regions = new Set([region]);
   for (const [name, copied] of copiesOf(scene, scene.service)) {
-    const reached = reachedAmong([...(yield* tallying(copied))], environment, ([key]) => key);
-    if (reached.some(([, { serving }]) => serving > 0)) regions.add(name);
+    const reached = reachedTallies(
+      yield* tallying(copied),
+      reachFor(scene, scene.service, environment, copied),
+      scene.sharing,
+    );
+    if (reached.some(({ serving }) => serving > 0)) regions.add(name);
   }
   const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
   return `Clients find it in ${where} if they ask for the nearest region.`;

@@ -7,17 +7,20 @@
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
-import { reachedAmong } from '../../../shared/model/selector/report-reach.ts';
+import { hiddenIn, isWithin, type Placed, reachOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
-import type { ReadonlyRosters } from '../../roster/rosters.ts';
+import { isOfProduction } from '../../roster/claim-rules.ts';
+import { claimsFor, keepsClaim, placeOf, type ReachFacts, reachFor } from '../reach.ts';
+import { removalOf } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
@@ -35,11 +38,10 @@ import {
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { findingShortage, grouping, type Shortage } from './shortage.ts';
 import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
-import { copiesOf, emptyTally, type Tallies, tallying } from './tally.ts';
+import { copiesOf, emptyTally, reachedTallies, sharedWith, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
-export interface VerdictContext {
-  readonly rosters: ReadonlyRosters;
+export interface VerdictContext extends Pick<ReachFacts, 'rosters' | 'sharing'> {
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
   readonly calls?: CallEvidence | undefined;
@@ -60,6 +62,7 @@ interface Subject {
   readonly listed: ListedService | undefined;
   readonly tallies: Tallies;
   readonly needs: Environments;
+  readonly present: Environments;
   readonly findings: readonly CallFinding[] | undefined;
 }
 
@@ -124,6 +127,7 @@ export class Verdicts {
   #isOnlyNeeded(service: string): boolean {
     const { catalog, copies, rosters } = this.#records;
     if (catalog.has(service) || rosters.of(service).length > 0 || !this.#lost || this.#lost.has(service)) return false;
+    if (rosters.claims.kept.has(service)) return false;
     for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
     return !this.#calls?.has(service);
   }
@@ -135,26 +139,48 @@ export class Verdicts {
     const lasting = beyondPreviews(listed);
     const needs = yield* this.#findingNeeds(service, lasting, tallies);
     // The previews are added last, so that they change no verdict on another environment.
-    const present: Environments = new Set([...tallies.keys()].filter((each) => !isPreview(each)));
-    for (const roster of rosters.of(service)) {
-      const latest = roster.serving > 0 ? undefined : (roster.last ?? roster.vacancies.newest()?.of);
-      // After a clean stop, the callers of an environment reach the instances without one, and so get their verdict.
-      const isReplaced = tallies.has(undefined) && !roster.vacancies.all().some(({ kind }) => kind === 'failure');
-      if (latest && !isReplaced) present.add(latest.environment);
-    }
-    // Every dependent reaches the instances without an environment, so no environment lacks the service beside them.
-    if (!present.has(undefined))
-      for (const environment of needs) if (!lasting || environment === 'production') present.add(environment);
+    const present = this.#findPresent(service, tallies, needs, lasting !== undefined);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
     const findings = placed(this.#calls?.get(service), present);
     for (const environment of tallies.keys()) present.add(environment);
+    for (const claimant of rosters.claims.kept.get(service)?.keys() ?? [])
+      if (isPreview(claimant)) present.add(claimant as Environment);
     const verdicts: EnvironmentVerdict[] = [];
     for (const scope of scopesOf(present, tallies)) {
-      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, findings }));
+      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, present, findings }));
     }
     const [first, ...others] = verdicts.sort((one, other) => rankOf(one) - rankOf(other));
     if (!first) return { state: 'stopped', needs_attention: false, serving: 0, failed: 0 };
     return others.length > 0 ? { ...first, others } : first;
+  }
+
+  /** Returns the environments outside the previews in which a service runs, has failed or is needed. */
+  #findPresent(service: string, tallies: Tallies, needs: Environments, isListed: boolean): Environments {
+    const { rosters } = this.#records;
+    const present: Environments = new Set([...tallies.keys()].filter((each) => !isPreview(each)));
+    for (const roster of rosters.of(service)) {
+      const latest = roster.serving > 0 ? undefined : (roster.last ?? roster.vacancies.newest()?.of);
+      if (!latest) continue;
+      // After a clean stop, the callers of an environment that reach shared instances get the verdict on those.
+      const hasFailed = roster.vacancies.all().some(({ kind }) => kind === 'failure');
+      if (hasFailed || this.#reached(service, roster.environment, tallies).length === 0)
+        present.add(latest.environment);
+    }
+    const ofProduction = ([undefined, assumedEnvironment] as const).flatMap((environment): Placed | [] =>
+      present.has(environment)
+        ? { environment, sharedWith: this.#sharedWith(service, environment, tallies), claimsProduction: true }
+        : [],
+    );
+    for (const environment of needs) {
+      // An environment whose callers get production's instances shares the verdict on those.
+      const reach = reachOf(environment ?? 'plain', ofProduction);
+      const isCovered = ofProduction.some((placed) => isWithin(reach, placed));
+      if (!isCovered && (!isListed || environment === 'production')) present.add(environment);
+    }
+    // A kept claim leaves the callers without an environment in production, so they need a verdict there.
+    if (hasRival(present) && !present.has(undefined) && keepsClaim(this.#records, service, 'production'))
+      present.add('production');
+    return present;
   }
 
   *#judgingIn({ key, covers, fields }: Scope, subject: Subject): Sliced<EnvironmentVerdict> {
@@ -181,7 +207,8 @@ export class Verdicts {
       isBelowMinimum: counting < minUp,
       hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
       hasFailingCalls: failing_calls !== undefined,
-      fallsBack: isEmpty && !!tallies.get(undefined)?.serving,
+      fallsBack: isEmpty && this.#reached(service, key, tallies).some((each) => each.serving > 0),
+      isLostPreview: isEmpty && isPreview(key),
       abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
       isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
     };
@@ -196,6 +223,7 @@ export class Verdicts {
       state,
       needs_attention: needsAttention,
       ...fields,
+      ...this.#describeReach(key, subject),
       serving,
       ...(tally.notChecked > 0 && { not_checked: tally.notChecked }),
       ...(yield* this.#describing(shortage, listed, serving)),
@@ -207,6 +235,29 @@ export class Verdicts {
       ...(hasVanished && { vanished: true }),
       ...(canEnd && { ends_with_expect: true }),
     };
+  }
+
+  /** Returns the tallies of the local instances that a caller in an environment gets. */
+  #reached(service: string, environment: Environment | undefined, tallies: Tallies) {
+    const reach = reachFor(this.#records, service, environment ?? assumedEnvironment);
+    return reachedTallies(tallies, reach, this.#records.sharing);
+  }
+
+  /** Returns with whom production shares a service. Without an instance, it shares the outage as it did its last instance. */
+  #sharedWith(service: string, key: Scope['key'], tallies: Tallies): string | undefined {
+    const { rosters, history, sharing } = this.#records;
+    const last = tallies.has(key) ? undefined : rosters.of(service).find(isOfProduction)?.last;
+    const removed = last && removalOf(last, history)?.instance.registration;
+    return removed ? placeOf(removed, sharing).sharedWith : sharedWith(tallies, key, sharing);
+  }
+
+  /** Returns what `verdictIn` and `verdictFor` need to choose among the verdicts on a service. */
+  #describeReach(key: Scope['key'], { service, tallies, present }: Subject) {
+    if ((key ?? assumedEnvironment) !== assumedEnvironment) return undefined;
+    // All callers reach the members, which the name of their service shows.
+    const shared_with = service === membersService ? undefined : this.#sharedWith(service, key, tallies);
+    const isUnclaimed = hasRival(present) && claimsFor(this.#records, service, undefined).length === 0;
+    return { ...(shared_with && { shared_with }), ...(isUnclaimed && { unclaimed: true }) };
   }
 
   *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number) {
@@ -250,11 +301,11 @@ export class Verdicts {
     const found: (Abroad & { readonly distance: number })[] = [];
     for (const [region, copied] of copiesOf(this.#records, service)) {
       const [first] = copied.headers();
-      const tallies = yield* tallying(copied);
-      // A preview has a verdict only while it has a local instance, and its callers do not fall back then.
-      const tally = isPreview(environment)
-        ? tallies.get(environment)
-        : reachedAmong([...tallies], environment, ([each]) => each)[0]?.[1];
+      // An environment that claims the service here keeps its callers in every region.
+      const claims = [undefined, copied].flatMap((each) => claimsFor(this.#records, service, environment, each));
+      const reach = reachOf(environment, copied.environments.map(hiddenIn), claims);
+      const reached = reachedTallies(yield* tallying(copied), reach, this.#records.sharing);
+      const tally = reached.find(({ serving }) => serving > 0) ?? reached[0];
       if (!tally) continue;
       const state = tally.serving + tally.draining > 0 ? 'up' : tally.unknown > 0 ? 'unknown' : 'down';
       found.push({ state, region, distance: first?.registration.distance ?? 0 });
@@ -280,6 +331,11 @@ function placed(findings: Subject['findings'], present: Environments): Subject['
   return findings.map((each) =>
     present.has(each.environment) || isPreview(each.environment) ? each : { ...each, environment },
   );
+}
+
+/** Returns whether the service runs where the callers without an environment go if production does not claim it. */
+function hasRival(present: Environments): boolean {
+  return present.has('staging') || present.has('development');
 }
 
 /** Production comes first if it needs attention, and then the worst state. The previews come last. */

@@ -17,8 +17,10 @@ export interface Evidence {
   readonly isBelowMinimum: boolean;
   readonly hasOverdueRestart: boolean;
   readonly hasFailingCalls: boolean;
-  /** True if the environment has no instance left, and its callers reach serving instances without an environment. */
+  /** True if the environment has no instance left, and its callers reach serving instances that are shared. */
   readonly fallsBack: boolean;
+  /** True if a preview has lost its last instance, and keeps its claim. A preview has no roster that would show the loss. */
+  readonly isLostPreview: boolean;
   readonly abroad: Abroad | undefined;
   readonly isNeeded: boolean;
 }
@@ -38,7 +40,7 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (tally.unknown > 0) return { state: 'unknown' };
   if (shortage.loopFailures.length > 0) return { state: 'flapping' };
   if (region) return { state: evidence.isBelowMinimum ? 'failed_over' : 'remote', region };
-  if (tally.unhealthy.length > 0 || evidence.isBelowMinimum) return { state: 'down' };
+  if (tally.unhealthy.length > 0 || evidence.isBelowMinimum || evidence.isLostPreview) return { state: 'down' };
   // A caller that is cut off need not be registered.
   if (!isNeeded) return { state: evidence.hasFailingCalls ? 'failing_calls' : 'stopped' };
   return abroad ? { state: abroad.state, region: abroad.region } : { state: 'missing' };

@@ -4,6 +4,7 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { TopN } from '../../../shared/base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
+import { isWithin, type Reach } from '../../../shared/model/selector/reach.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { areOneService } from '../../../shared/replicated/consul/spellings.ts';
 import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
@@ -16,6 +17,7 @@ import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
+import { placeOf, type Sharing } from '../reach.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 import type { Records } from './index.ts';
 import { isRowNotChecked } from './not-checked.ts';
@@ -46,6 +48,9 @@ export interface Tally {
   unhealthyInDrain: number;
   unserved: Unserved | null;
   hasLeader: boolean;
+  /** The instances that are marked as shared, and how many of them serve. */
+  shared: number;
+  sharedServing: number;
   /** When the oldest serving candidate registered. The time is infinite without such a candidate. */
   candidateSinceMs: number;
 }
@@ -77,6 +82,8 @@ export function emptyTally(): Tally {
     unhealthyInDrain: 0,
     unserved: null,
     hasLeader: false,
+    shared: 0,
+    sharedServing: 0,
     candidateSinceMs: Number.POSITIVE_INFINITY,
   };
 }
@@ -123,6 +130,7 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
       tallies.set(environment, tally);
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
+    countShared(instance, tally);
     // A node needs attention as a node (`projections/views/nodes.ts`), so its own instance never counts against its service.
     if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
       plain.add(tally);
@@ -137,6 +145,21 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
   }
   if (size >= minCachedSize) cache.set(service, { revision, size, tallies });
   return tallies;
+}
+
+/** Returns with whom the instances of a tally are shared. They are not if only unshared ones among them serve. */
+export function sharedWith(tallies: Tallies, key: Environment | undefined, sharing: Sharing): string | undefined {
+  const { shared = 0, sharedServing = 0, serving = 0 } = tallies.get(key) ?? {};
+  if (sharedServing > 0 || (shared > 0 && serving === 0)) return 'all';
+  return key === undefined ? sharing : undefined;
+}
+
+/** Returns the tallies of the instances that a caller gets. */
+export function reachedTallies(tallies: Tallies, reach: Reach, sharing: Sharing): Readonly<Tally>[] {
+  return [...tallies].flatMap(([environment, tally]) => {
+    const placed = { environment, sharedWith: sharedWith(tallies, environment, sharing), claimsProduction: false };
+    return isWithin(reach, placed) ? tally : [];
+  });
 }
 
 type Tightest = ReadonlyMap<Environment, { readonly spelling: string | undefined }> | undefined;
@@ -173,6 +196,12 @@ function countForMinimum(instance: Row, minimum: Minimum, surplus: SurplusIds): 
   if (surplus.has(instance.registration.id)) return;
   if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))
     minimum.counting++;
+}
+
+function countShared(instance: Row, tally: Tally): void {
+  if (!placeOf(instance.registration, undefined).sharedWith) return;
+  tally.shared++;
+  if (standingOf(instance).serves) tally.sharedServing++;
 }
 
 function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds): void {

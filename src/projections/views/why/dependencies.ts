@@ -3,13 +3,13 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { FailingLink } from '../facts/calls.ts';
+import { reaches } from '../reach.ts';
 import { copiesOf } from '../verdict/tally.ts';
 import type { CallTrail } from './call-trail.ts';
 import { type Inquiry, investigate, noticeMs, type Sources } from './investigation.ts';
@@ -208,8 +208,7 @@ function followsShortly({ loss, earliestMs }: Trouble, failedMs: number): boolea
 function* findingServingCopy(sources: Sources, service: string, { instance, latestMs }: Trouble): Sliced<boolean> {
   const caller = environmentOf(instance);
   for (const [, copied] of [...copiesOf(sources, service)]) {
-    const isUsed = (copy: InstanceHeader) =>
-      !caller || isReached(environmentOf(copy), caller, (step) => !!copied.sizeIn(step));
+    const isUsed = (copy: InstanceHeader) => reaches(sources, caller, copy, copied);
     if (yield* finding(copied.headers(), (copy) => isUsed(copy) && isServing(copy) && copy.registeredAtMs <= latestMs))
       return true;
   }

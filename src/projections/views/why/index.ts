@@ -23,11 +23,13 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import type { History } from '../../history/history.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { ProjectedState } from '../../roster/projected-state.ts';
+import { describingBoundary } from '../facts/boundary.ts';
 import { beginningsOf } from '../facts/changes.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
-import { fallsBack, findingPreviewLoss } from '../facts/preview-loss.ts';
+import { findingPreviewLoss, lacksInPreview } from '../facts/preview-loss.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { worstNodeProblems } from '../nodes.ts';
+import type { Sharing } from '../reach.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
@@ -84,6 +86,7 @@ export function explain(
   query: WhyQuery,
   refusals: Refusals = noRefusals,
   calls?: CallEvidence,
+  sharing?: Sharing,
 ): Promise<Explanation> {
   const queue = queues.get(history) ?? new OneAtATime();
   queues.set(history, queue);
@@ -91,7 +94,14 @@ export function explain(
     await scheduler.next(requester);
     const reader = new EventReader(history, scheduler, requester);
     const { catalog, copies, rosters, position } = state;
-    const recorded = { catalog, copies, rosters, clusterEvents: state.clusterEvents(), nowMs: position.wallMs };
+    const recorded = {
+      catalog,
+      copies,
+      rosters,
+      sharing,
+      clusterEvents: state.clusterEvents(),
+      nowMs: position.wallMs,
+    };
     const draft = await explainNow({ ...recorded, history: history.recent, refusals, calls, reader, state }, query);
     return { service: query.service, summary: joinPhrases(draft.statements).text, ...draft };
   });
@@ -116,7 +126,11 @@ async function explainNow(sources: Sources, query: WhyQuery): Promise<Draft> {
   };
   const explanation =
     inquiry.atMs === undefined
-      ? await addPreviewLoss(sources, inquiry, await explainPresent(sources, inquiry))
+      ? await addBoundary(
+          sources,
+          inquiry,
+          await addPreviewLoss(sources, inquiry, await explainPresent(sources, inquiry)),
+        )
       : await explainPast(sources, inquiry);
   if (!isFuture) return explanation;
   const note = phrase`${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
@@ -205,20 +219,31 @@ function locateCurrentProblem({ verdict, facts, nowMs }: Present, outage?: Outag
   return { environment, callers: own.flatMap(({ callers = [] }) => callers), beginnings, untilMs: Infinity };
 }
 
-/** If a preview has lost its last instance, the explanation begins with that loss, and the report on its base follows. */
+/** If the boundary leaves a caller without an instance, the explanation ends with the error of that caller's lookup. */
+async function addBoundary(sources: Sources, { service, environment }: Inquiry, draft: Draft): Promise<Draft> {
+  const text = await sources.reader.run(describingBoundary(sources, service, environment));
+  if (!text) return draft;
+  const fact = toServiceFact({ kind: 'traffic', subject: service, environment, text });
+  const statements = [...draft.statements, ...toStatements('fact', [text])];
+  return { ...draft, statements, current_facts: [...(draft.current_facts ?? []), fact] };
+}
+
+/** If a preview has lost its last instance, the explanation begins with that loss, and goes on with what its callers get. */
 async function addPreviewLoss(sources: Sources, inquiry: Inquiry, ofBase: Draft): Promise<Draft> {
   const { verdict, current_facts = [], leaders } = ofBase;
   const { service, environment } = inquiry;
-  if (!verdict || !fallsBack(verdict, environment)) return ofBase;
+  if (!verdict || !lacksInPreview(sources, service, environment)) return ofBase;
   const own: Inquiry = { ...inquiry, covers: (each) => each === environment, budget: { left: budgetOfService } };
   const investigation = await investigate(sources, own);
   const { outage, past } = investigation;
-  const listed = sources.catalog.service(service);
-  const loss = await sources.reader.run(findingPreviewLoss(past.events.toReversed(), environment, verdict, listed));
+  const events = past.events.toReversed();
+  const loss = await sources.reader.run(findingPreviewLoss(sources, service, events, environment, verdict));
   if (!loss) return ofBase;
   const account = outage && (await explainOutage(sources, inquiry, investigation, outage));
   const { period: _, history: _history, guesses = [], ...found } = account ?? { ...ofBase, history: [] };
-  const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...ofBase.statements];
+  // While the preview keeps its claim, the rest of the explanation would only repeat the loss.
+  const rest = ofBase.statements.filter(({ kind }) => verdict.environment !== environment || kind === 'verdict');
+  const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...rest];
   const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };
   return { ...(await addChanges(sources, past, locateOutage(outage), draft)), ...(leaders && { leaders }) };
 }

@@ -126,7 +126,7 @@ export async function investigate(sources: Sources, inquiry: Inquiry): Promise<I
       boots: isForDependent ? [] : await readBoots(reader, events, known.untilMs),
       expectations: stated.filter(({ at }) => !isForDependent && isRead(Date.parse(at))),
     };
-    const { outage, timeline } = await reader.run(findingOutage(past, inquiry));
+    const { outage, timeline } = await reader.run(findingOutage(sources, past, inquiry));
     [fromMs, untilMs] = findNeededTimes(inquiry, past, outage);
     if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
     if (later.canContinue && needsLater(later.reachedMs)) continue;

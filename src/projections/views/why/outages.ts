@@ -1,11 +1,13 @@
 import { collecting, mapped } from '../../../shared/base/lazy-list.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
-import { isReached } from '../../../shared/model/selector/report-reach.ts';
-import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
+import { filtering, finding, slice } from '../../../shared/base/slices.ts';
+import { isWithin, type Placed, reachOf } from '../../../shared/model/selector/reach.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { Roster } from '../../roster/roster.ts';
+import { claimsFor, placeOf, type ReachFacts } from '../reach.ts';
 import { inReportOrder } from '../verdict/needs.ts';
 import type { Covers } from '../verdict/scopes.ts';
 import {
@@ -56,7 +58,7 @@ export interface OutageQuery {
   readonly environment: Environment | undefined;
   /** Selects the environments of the verdict that the question is about. It is absent if the verdict does not narrow the question. */
   readonly covers?: Covers | undefined;
-  /** If true, a question without an environment is about all instances together, because such a caller reaches them all. */
+  /** If true, a question without an environment is about the instances that a caller without an environment reaches. */
   readonly isForDependent?: boolean | undefined;
   /** The present rosters of the service. Only a question about the present has them. */
   readonly rosters?: readonly Roster[] | undefined;
@@ -68,19 +70,28 @@ export interface FoundOutage {
 }
 
 /** Finds the outage that a question is about. One environment can be down while the service as a whole is not. */
-export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced<FoundOutage> {
+export function* findingOutage(facts: ReachFacts, past: ServicePast, question: OutageQuery): Sliced<FoundOutage> {
   const instances = yield* collecting([past.initial, mapped(past.events, ({ instance }) => instance)]);
-  const environments = new Set((yield* groupingBy(instances, environmentOf)).keys());
+  const places = yield* findingPlaces(facts, instances);
+  const environments = new Set(places.keys());
   const { environment, isForDependent, covers, atMs, nowMs, rosters } = question;
   // A preview counts only for a question that names it, or if the service has run nowhere else.
   const hasOnlyPreviews = [...environments].every(isPreview);
   for (const each of environments)
     if (isPreview(each) && each !== environment && !hasOnlyPreviews) environments.delete(each);
-  const namesNone = environments.size === 1 && environments.has(undefined);
-  const coversWhole: Covers = (own) => (isForDependent ? !isFurther(own) : hasOnlyPreviews || !isPreview(own));
+  const coversOf = (caller: Environment | undefined): Covers => {
+    if (!caller && !isForDependent) return (own) => hasOnlyPreviews || !isPreview(own);
+    const reach = reachOf(
+      caller ?? 'plain',
+      [...places.values()],
+      caller ? [] : claimsFor(facts, past.service, caller),
+    );
+    return (own) =>
+      isWithin(reach, places.get(own) ?? { environment: own, sharedWith: undefined, claimsProduction: false });
+  };
+  const namesNone = environments.size === 1 && environments.has(undefined) && coversOf(environment)(undefined);
   function* findingFor(caller: Environment | undefined): Sliced<FoundOutage> {
-    const reaches: Covers = caller ? (own) => isReached(own, caller, (step) => environments.has(step)) : coversWhole;
-    const timeline = yield* new Timeline(past, covers ?? reaches).replaying((atMs ?? nowMs) + roundingMs);
+    const timeline = yield* new Timeline(past, covers ?? coversOf(caller)).replaying((atMs ?? nowMs) + roundingMs);
     if (rosters) timeline.census = yield* counting(rosters, timeline.covers, timeline.serving);
     const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs, isForDependent);
     return { timeline, outage: found && { ...found, environment: caller, timeline } };
@@ -97,6 +108,17 @@ export function* findingOutage(past: ServicePast, question: OutageQuery): Sliced
   if (!best.outage?.isPartial || named.size < 2) return best;
   const struck = new Set(best.outage.losses.map(({ instance }) => environmentOf(instance) ?? assumedEnvironment));
   return struck.size === 1 ? { ...best, outage: { ...best.outage, confinedTo: [...struck][0] } } : best;
+}
+
+/** Returns the place of each environment that had an instance. It counts as shared if one of its instances was. */
+function* findingPlaces({ sharing }: ReachFacts, instances: readonly InstanceHeader[]) {
+  const places = new Map<Environment | undefined, Placed>();
+  for (const instance of instances) {
+    if (slice.isOver()) yield;
+    const environment = environmentOf(instance);
+    if (places.get(environment)?.sharedWith !== 'all') places.set(environment, placeOf(instance.registration, sharing));
+  }
+  return places;
 }
 
 /** Returns whether the outage of one environment answers the question better than the best outage so far. */

@@ -2,14 +2,13 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isReached } from '../../../shared/model/selector/report-reach.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
-import { isFurther } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import { reaches } from '../reach.ts';
 import { CallTrail } from './call-trail.ts';
 import { type Change, findingChanges } from './changes.ts';
 import { dependenciesOf, maxDependencies } from './dependencies.ts';
@@ -107,11 +106,11 @@ export class RelatedChanges {
   }
 
   /** Returns whether an instance is in the environment of the problem, or is reached from there. */
-  #concerns({ registration: { name, metadata } }: InstanceHeader): boolean {
+  #concerns(instance: InstanceHeader): boolean {
+    const { name, metadata } = instance.registration;
     const { service, environment } = this.#problem;
     if (name === service) return (metadata.environment ?? assumedEnvironment) === (environment ?? assumedEnvironment);
-    if (environment === undefined) return !isFurther(metadata.environment);
-    return isReached(metadata.environment, environment, (step) => !!this.#sources.catalog.service(name)?.sizeIn(step));
+    return reaches(this.#sources, environment, instance);
   }
 
   #notePlaces({ registration }: InstanceHeader): void {

@@ -1,12 +1,11 @@
 import { append } from '../../../shared/base/groups.ts';
 import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { isReachable, isReached } from '../../../shared/model/selector/report-reach.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { reaches } from '../reach.ts';
 import type { EventReader, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, environmentOf, isFailureKind, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
@@ -59,10 +58,10 @@ export async function findSurroundings(sources: Sources, outage: Outage): Promis
   const after = await readFailures(reader, { ...onward, budget: { left: budgets.after } });
   const failures = before.failures.reverse().concat(after.failures);
   const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
-  const reachesLoss = (caller: Environment | undefined) =>
-    !caller || isReached(environment, caller, (step) => !!catalog.service(nameOf(loss))?.sizeIn(step));
   const isAffected = (other: Loss) =>
-    reachesLoss(environmentOf(other.instance)) && cameFirst(loss, other) && latestMsOf(other) <= endMs;
+    reaches(sources, environmentOf(other.instance), loss.instance) &&
+    cameFirst(loss, other) &&
+    latestMsOf(other) <= endMs;
   const isOfDependent = (other: Loss) => dependents.has(nameOf(other)) && isAffected(other);
   const affected = await reader.run(findingFirstOfEach(failures, isOfDependent));
   const unread = after.isComplete ? [] : [...dependents].filter((name) => !affected.has(name));
@@ -74,21 +73,21 @@ export async function findSurroundings(sources: Sources, outage: Outage): Promis
     if (failure) affected.set(service, failure);
   }
   const silence = await reader.run(findingSharedSilence(loss, failures));
-  const together = await reader.run(findingTogether(loss, failures));
+  const together = await reader.run(findingTogether(sources, loss, failures));
   return { affected: [...affected.values()], silence, failures, dependents, together };
 }
 
 /** A large fleet has a failure in every minute. So the window shrinks until chance fills it once in twenty times. */
-function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonly Loss[]> {
+function* findingTogether(sources: Sources, loss: Loss, failures: readonly Loss[]): Sliced<readonly Loss[]> {
   const failedMs = latestMsOf(loss);
   const earlier = failures.map((each) => failedMs - latestMsOf(each)).filter((ms) => ms > togetherMs && ms <= spreadMs);
   const windowMs = Math.min(togetherMs, spreadMs / (40 * earlier.length));
-  const own = loss.instance.registration.metadata.environment;
+  const own = environmentOf(loss.instance);
   const isTogether = (other: Loss) =>
     nameOf(other) !== nameOf(loss) &&
     Math.abs(latestMsOf(other) - failedMs) <= windowMs &&
     isServing(other.event?.previous ?? null) &&
-    (!own || isReachable(other.instance.registration.metadata.environment, own));
+    (environmentOf(other.instance) === own || reaches(sources, own, other.instance));
   return isFailureKind(loss.kind) ? [...(yield* findingFirstOfEach(failures, isTogether)).values()] : [];
 }
 

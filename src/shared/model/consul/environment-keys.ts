@@ -22,12 +22,10 @@ export function environmentKeyProblems(meta: Meta): string[] {
     const value = given.trim();
     // A template can leave the key empty on purpose, beside the key `environment`.
     if (key === environmentKey && value === '' && environment === undefined)
-      return `The key "${key}" is empty, so the service has no environment, and callers in every environment can reach it. Give the key a value, or remove it.`;
+      return `The key "${key}" is empty, so the service has no environment, and belongs to production. Give the key a value, or remove it.`;
     if (key === environmentKey || value === '' || !resemblesEnvironmentKey(key)) return [];
     if (environment !== undefined && parseEnvironment(value) === environment) return [];
-    const effect = environment
-      ? `the service is in ${environment}`
-      : 'callers in every environment can reach the service';
+    const effect = environment ? `the service is in ${environment}` : 'the service belongs to production';
     return `The key ${JSON.stringify(key)} sets no environment, so ${effect}. ${rightKeysAdvice}`;
   });
 }

@@ -141,17 +141,17 @@ test('a service that runs only in a preview keeps its dependencies in every read
   expect(result.dependency_status).toEqual({ db: 'up' });
 });
 
-test('why and status of a preview first say that its instance crashed, and that its callers reach the base', async () => {
+test('why and status of a preview first say that its instance crashed, and that its callers find none', async () => {
   const { client, start, stop, print } = await startStaging();
   await start('web', preview, ['billing']);
   await start('billing', preview);
   await stop('billing', preview, 7);
   const loss =
-    /^billing lost its last instance in pr-12-on-staging at [^.]+: instance billing-pr-12-on-staging crashed with exit code 7\. Its callers in that preview now reach staging\./;
+    /^billing lost its last instance in pr-12-on-staging at [^.]+: instance billing-pr-12-on-staging crashed with exit code 7\. Its callers in that preview now find no instance\./;
   expect(await client.why('billing', { environment: preview })).toMatchObject({
     summary: expect.stringMatching(loss),
     cause: 'crash',
-    verdict: { state: 'up', environment: 'staging' },
+    verdict: { state: 'down', environment: preview, needs_attention: false },
   });
   expect(await print(`status --environment ${preview}`)).toMatch(loss);
   expect((await client.why('web', { environment: preview })).summary).toContain('Its dependency billing lost its last');
@@ -197,17 +197,21 @@ test('status warns when a service has used four fifths of its further environmen
 test.each([
   ['no other instance', [], 'find no instance'],
   ['an instance in production', ['production'], 'find no instance'],
-  ['an instance without an environment', [undefined], 'reach the instances without an environment'],
+  ['an instance without an environment', [undefined], 'find no instance'],
   ['instances in staging and without an environment', [undefined, 'staging'], 'reach staging'],
-] as const)('the report on a crash in a preview says where callers go beside %s', async (_, others, result) => {
-  const { start, stop, print } = await startStaging();
-  for (const environment of others) await start('fraud', environment);
-  await start('web', preview, ['fraud']);
-  await start('fraud', preview);
-  await stop('fraud', preview, 3);
-  for (const command of ['why fraud', 'why web', 'status'])
-    expect(await print(`${command} --environment ${preview}`), command).toContain(`in that preview now ${result}.`);
-});
+] as const)(
+  'after the claim of a crashed preview has ended, its report says where callers go beside %s',
+  async (_, others, result) => {
+    const { client, start, stop, print } = await startStaging();
+    for (const environment of others) await start('fraud', environment);
+    await start('web', preview, ['fraud']);
+    await start('fraud', preview);
+    await stop('fraud', preview, 3);
+    await client.expect({ name: 'fraud', count: 0, environment: preview });
+    for (const command of ['why fraud', 'why web', 'status'])
+      expect(await print(`${command} --environment ${preview}`), command).toContain(`in that preview now ${result}.`);
+  },
+);
 
 test('the report on a crash in a preview does not send callers to a base that has crashed too', async () => {
   const { start, stop, print } = await startStaging();
@@ -216,12 +220,14 @@ test('the report on a crash in a preview does not send callers to a base that ha
   expect(await print(`why billing --environment ${preview}`)).toContain('in that preview now find no instance.');
 });
 
-test('the graph of a preview says which services it borrows from the instances without an environment', async () => {
-  const { start, print } = await startStaging();
-  await start('mail', undefined);
-  await start('web', preview, ['mail']);
-  expect(await print(`graph web --environment ${preview}`)).toBe(
-    'web up\n└── mail up (borrowed from instances without an environment, usually production)\n',
+test('the graph of a preview borrows from production only what is shared', async () => {
+  const { client, start, print } = await startStaging();
+  const interfaces = { TCP: '10.0.0.9:25' };
+  await client.register({ name: 'mail', version: '1.0.0', interfaces, metadata: { manifest_shared: true } });
+  await start('ledger', undefined);
+  await start('web', preview, ['ledger', 'mail']);
+  expect(await print(`graph web --environment ${preview}`)).toMatch(
+    /^web up\n├── ledger not running\n└── mail up \(borrowed from production\)\n/,
   );
 });
 

@@ -12,7 +12,7 @@ beforeEach(() => {
 const status = (environment?: string) => renderOverview(readsOf(world).overview, false, environment);
 
 function failInBothEnvironments(): void {
-  world.start('db');
+  world.start('db', { manifest_shared: true });
   for (const environment of ['production', 'staging'] as const)
     world.start(`api/${environment}`, { environment, dependencies: ['db'] });
   world.wait(60);

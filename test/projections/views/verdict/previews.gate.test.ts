@@ -70,7 +70,7 @@ test.each(isLongRun ? [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12] : [1, 2])(
   },
 );
 
-test('a broken preview has a true verdict that ranks last, and its callers get that of the base after its end', async () => {
+test('a broken preview has a true verdict that ranks last, and keeps it for an hour after its end', async () => {
   const world = new World();
   world.start('mail/base', { environment: 'staging' });
   world.start('mail/own', { environment: preview });
@@ -84,6 +84,12 @@ test('a broken preview has a true verdict that ranks last, and its callers get t
   });
   expect((await world.why('mail')).cause).toBeUndefined();
   world.lapse('mail/own', 'removed');
+  expect(verdictOf(world, 'mail', preview)).toMatchObject({
+    state: 'down',
+    needs_attention: false,
+    environment: preview,
+  });
+  world.wait(3_602);
   expect(verdictOf(world, 'mail', preview)).toEqual({ ...verdictOf(world, 'mail'), environment: 'staging' });
   expect(await world.why('mail', { environment: preview })).toMatchObject({
     cause: 'heartbeats',
@@ -137,7 +143,7 @@ test.each([
   ['staging', preview, false],
   [preview, 'staging', true],
   [preview, 'production', false],
-  [preview, undefined, true],
+  [preview, undefined, false],
 ] as const)('a dependent in %s is served by a dependency in %s: %s', (caller, called, isServed) => {
   const world = new World();
   world.start('shop', { ...(caller && { environment: caller }), dependencies: ['mail'] });

@@ -115,7 +115,7 @@ test('restarts of the registry hide neither a failed check nor its output', () =
 
 test('a caller gets the verdict on the instances that it reaches', () => {
   world.start('web', { environment: 'production', dependencies: ['shop'] });
-  world.start('shop/a');
+  world.start('shop/a', { manifest_shared: true });
   world.start('shop/b', { environment: 'production' });
   world.lapse('shop/b');
   const isReady = () => serves(verdictFor(verdictOf('web'), verdictOf()));

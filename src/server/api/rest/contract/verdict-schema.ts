@@ -94,6 +94,16 @@ const inOneEnvironment = {
     .boolean()
     .optional()
     .describe('True if the instances name no environment, and only count as production.'),
+  shared_with: z
+    .string()
+    .optional()
+    .describe('The verdict also holds for these callers if their environment lacks the service: all, or development.'),
+  unclaimed: z
+    .boolean()
+    .optional()
+    .describe(
+      'True if production does not claim the service, so that callers without an environment get the others too.',
+    ),
   counting: count.optional().describe('Instances that count towards min_up, if that number differs from serving.'),
   starting: count.optional().describe('New or restarted instances that are not ready yet.'),
   starting_version: z.string().optional().describe('The version of the newest instance that has not become ready.'),

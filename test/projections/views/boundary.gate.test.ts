@@ -1,0 +1,127 @@
+/** `why` explains a lookup that the boundary between environments leaves empty. */
+
+import { beforeEach, expect, test } from 'vitest';
+import type { Sharing } from '../../../src/projections/views/reach.ts';
+import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { serves, verdictFor } from '../../../src/shared/model/verdict.ts';
+import type { Environment } from '../../../src/shared/replicated/records.ts';
+import { findingVerdict } from '../../harness/verdicts.ts';
+import { World } from './verdict/world.ts';
+
+const preview = 'pr-12-on-staging';
+const [production, staging] = [{ environment: 'production' }, { environment: 'staging' }] as const;
+
+let world: World;
+
+beforeEach(() => {
+  world = new World();
+});
+
+const summaryOf = async (service: string, environment?: string) => (await world.why(service, { environment })).summary;
+
+function isReady(dependent: string, dependency: string, sharing?: Sharing): boolean {
+  const verdictOf = (service: string) => inOneGo(findingVerdict({ ...world.records, sharing }, service));
+  return serves(verdictFor(verdictOf(dependent), verdictOf(dependency)));
+}
+
+function endClaim(name: string, environment: Environment): void {
+  world.apply({ type: 'expect', name, environment, count: 0 });
+}
+
+test.each([{}, production])('names the environment that has a service, and how to share it: %o', async (metadata) => {
+  world.start('mail', metadata);
+  world.start('mail/other', { environment: 'pr-7-on-development' });
+  world.start('shop', { ...staging, dependencies: ['mail'] });
+  const refusal =
+    "The service 'mail' has instances in production, but a caller in staging does not reach that environment.";
+  for (const summary of [await summaryOf('mail', 'staging'), await summaryOf('shop')]) {
+    expect(summary).toContain('not running in staging');
+    expect(summary).toContain(refusal);
+    expect(summary).toContain('manifest_shared: true');
+  }
+  for (const environment of [undefined, 'production'])
+    expect(await summaryOf('mail', environment)).not.toContain('caller');
+});
+
+test.each([{}, production])('traces a failure in staging to a shared dependency: %o', async (metadata) => {
+  world.start('mail', { ...metadata, manifest_shared: true });
+  world.start('shop', { ...staging, dependencies: ['mail'] });
+  world.wait(100);
+  expect(isReady('shop', 'mail')).toBe(true);
+  expect(await summaryOf('mail', 'staging')).toMatch(/^mail is up[^.]*\.$/);
+  world.crash('mail');
+  world.wait(5);
+  world.crash('shop');
+  expect(await world.why('shop')).toMatchObject({ cause: 'dependency', cause_path: ['shop', 'mail'] });
+  expect(await world.why('mail')).toMatchObject({ affected: ['shop'], verdict: { state: 'down' } });
+  expect((await world.why('mail')).verdict?.others).toBeUndefined();
+});
+
+test.each([
+  [staging, {}],
+  [{}, staging],
+] as const)('does not blame the failure of %o on an unreached instance with %o', async (caller, called) => {
+  world.start('mail/own', caller);
+  world.start('mail/other', called);
+  world.start('shop', { ...caller, dependencies: ['mail'] });
+  world.wait(100);
+  world.crash('mail/other');
+  world.wait(5);
+  world.crash('shop');
+  expect((await world.why('shop')).cause).toBe('crash');
+  expect((await world.why('mail', { ...production, ...called })).affected).toEqual([]);
+});
+
+test('a dependent in staging is not ready while only the unshared instances of production serve', () => {
+  world.start('mail/shared', { ...production, manifest_shared: true });
+  world.start('mail/own', production);
+  world.start('shop', { ...staging, dependencies: ['mail'] });
+  world.lapse('mail/shared');
+  expect(isReady('shop', 'mail')).toBe(false);
+});
+
+test.each([
+  [undefined, 'development', false],
+  ['development', 'development', true],
+  ['development', 'staging', false],
+  ['all', 'staging', true],
+] as const)('members that share with %s give an unlabelled dependency to %s: %s', (sharing, environment, expected) => {
+  world.start('mail');
+  world.start('shop', { environment, dependencies: ['mail'] });
+  expect(isReady('shop', 'mail', sharing)).toBe(expected);
+});
+
+test('says that the claim of production leaves the plain name empty, until that claim is ended', async () => {
+  world.start('mail/a', production);
+  world.start('mail/b', staging);
+  world.start('shop', { dependencies: ['mail'] });
+  world.wait(100);
+  world.crash('mail/a');
+  expect(isReady('shop', 'mail')).toBe(false);
+  for (const service of ['mail', 'shop'])
+    expect(await summaryOf(service)).toMatch(
+      /has instances in staging, but production claims it, .* end the claim with "chora-manifest expect mail 0"\./,
+    );
+  expect(await summaryOf('mail', 'staging')).not.toContain('claim');
+  endClaim('mail', 'production');
+  expect(isReady('shop', 'mail')).toBe(true);
+  expect(await summaryOf('mail')).not.toContain('claim');
+});
+
+test('says that the claim of a crashed preview hides its base, until that claim is ended', async () => {
+  world.start('mail/base', staging);
+  world.start('mail/own', { environment: preview });
+  world.start('shop', { environment: preview, dependencies: ['mail'] });
+  world.wait(100);
+  world.crash('mail/own');
+  expect(isReady('shop', 'mail')).toBe(false);
+  for (const service of ['mail', 'shop']) {
+    const summary = await summaryOf(service, preview);
+    expect(summary).toContain('Its callers in that preview now find no instance.');
+    expect(summary).toContain(`end the claim with "chora-manifest expect mail 0 --environment ${preview}".`);
+  }
+  for (const environment of [undefined, 'staging']) expect(await summaryOf('mail', environment)).not.toContain('claim');
+  endClaim('mail', preview);
+  expect(isReady('shop', 'mail')).toBe(true);
+  expect(await summaryOf('mail', preview)).toMatch(/now reach staging\. mail is up in staging[^"]*$/);
+});
