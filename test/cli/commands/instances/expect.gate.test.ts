@@ -56,3 +56,26 @@ it('status begins with a vanished service, unless it is asked about another envi
   expect(troubleText(overview)).toBe('web is no longer running in staging.');
   expect(troubleText(overview, 'production')).toBeNull();
 });
+
+it('expect 0 ends the claim of a crashed preview, and refuses another number', async () => {
+  await using registry = await startMemberWith([]);
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { client } = registry;
+  const preview = 'pr-12-on-staging';
+  for (const environment of ['staging', preview] as const)
+    await client.register({
+      name: 'web',
+      id: environment,
+      version: '1.0.0',
+      interfaces: { CLI: 'x' },
+      metadata: { environment },
+    });
+  await client.deregister({ name: 'web', id: preview, reason: 'exit code 7' });
+  const claims = async () => (await client.list({ services: ['web'], include_environment: preview }))[0]?.claims;
+  const state = (count: string) => run(['expect', 'web', count, '--environment', preview, '--url', registry.url]);
+  expect((await state('1')).err).toContain('Use the number 0 to end its claim');
+  expect(await claims()).toEqual(['staging', preview]);
+  expect(await state('0')).toMatchObject({ out: `${preview} now claims web only while it has an instance\n`, err: '' });
+  expect(await claims()).toBeUndefined();
+});
