@@ -6,6 +6,7 @@ import type { DoctorCheck } from './checks.ts';
 import type { StatusView } from './member-views.ts';
 import { metaChecks } from './meta-checks.ts';
 import { nameChecks } from './name-checks.ts';
+import { upgradeChecks } from './upgrade-checks.ts';
 
 /**
  * Returns the findings of `doctor` about the registered services.
@@ -13,7 +14,12 @@ import { nameChecks } from './name-checks.ts';
  * @param api Consul's API at that member
  */
 export async function checkServices(asked: StatusView, api: ConsulApi, limitMs: number): Promise<DoctorCheck[]> {
-  return [...(await metaChecks(api, limitMs)), ...(await nameChecks(api)), ...(await findNotChecked(asked))];
+  return [
+    ...(await metaChecks(api, limitMs)),
+    ...(await nameChecks(api)),
+    ...(await findNotChecked(asked)),
+    ...(await upgradeChecks(asked, api)),
+  ];
 }
 
 /** Returns one warning for all services that nothing checks. Other findings report a member that does not respond. */

@@ -1,0 +1,246 @@
+/*
+ * Tells the operator of a 0.8.0 cluster which callers will get other instances after the upgrade. It compares the rule of that
+ * release with `reachOf` on the listed instances. Delete this file when upgrades from 0.8.0 are no longer supported.
+ */
+
+import { z } from 'zod';
+import { errorText } from '../../shared/base/text/error-text.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
+import { printable } from '../../shared/base/text/printable.ts';
+import { environmentOfTag } from '../../shared/model/misleading-tags.ts';
+import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
+import { type Caller, environmentOfCaller, kindOfCaller } from '../../shared/model/selector/caller.ts';
+import {
+  isWithin,
+  type Placed,
+  placedOf,
+  type Reach,
+  reachOf,
+  sharedKey,
+  stepsOf,
+} from '../../shared/model/selector/reach.ts';
+import { allEnvironments, isPreview, standardEnvironments } from '../../shared/replicated/environment-names.ts';
+import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
+import { membersService } from '../../shared/replicated/members-service.ts';
+import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
+import { nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
+import type { ConsulApi } from '../../sync/consul/consul-api.ts';
+import type { DoctorCheck } from './checks.ts';
+import type { StatusView } from './member-views.ts';
+
+/** A warning names at most this many services in its text, and all of them in its field `services`. */
+const maxNamed = 20;
+
+/** `undefined` stands for no environment. */
+type Place = Environment | undefined;
+
+/** What the comparison needs to know of a service. It stays small however many instances the service has. */
+interface Service {
+  readonly name: string;
+  readonly consulName: string;
+  /** One entry stands for all instances that `reachOf` cannot tell apart. */
+  readonly placed: Map<string, Placed>;
+  size: number;
+  isSynced: boolean;
+  readonly unlabelled: Unlabelled[];
+}
+
+/** The signs that an instance without an environment may belong to one. */
+interface Unlabelled {
+  readonly host: string | undefined;
+  readonly tagged: Place;
+  /** This is true for a candidate or a permanent instance, which `MANIFEST_ENVIRONMENT` does not label. */
+  readonly isPinned: boolean;
+}
+
+class Fleet {
+  readonly services = new Map<string, Service>();
+  /** The instances without an environment count as production. */
+  readonly environments = new Set<Environment>();
+  /** The environments of the instances that declare a dependency on each service. */
+  readonly dependents = new Map<string, Set<Place>>();
+  /** The environments that the instances on each host name. */
+  readonly hosts = new Map<string | undefined, Set<Place>>();
+
+  add(record: InstanceRecord): void {
+    const { name, consul_name: consulName = name, metadata, source, candidate, permanent } = record;
+    if (name === membersService || standsForNodes(name)) return;
+    const { environment, dependencies = [], tags = [] } = metadata;
+    const service: Service = this.services.get(name) ?? {
+      name,
+      consulName,
+      placed: new Map(),
+      size: 0,
+      isSynced: false,
+      unlabelled: [],
+    };
+    this.services.set(name, service);
+    const placed = placedOf({ name, metadata }, record);
+    service.placed.set(Object.values(placed).join(), placed);
+    service.size++;
+    this.environments.add(environment ?? 'production');
+    for (const each of dependencies) addTo(this.dependents, each, environment);
+    const host = nodeNameOf(record) ?? hostOf({ ...record, checks: undefined });
+    if (environment) {
+      if (host !== undefined) addTo(this.hosts, host, environment);
+    } else if (source !== undefined) service.isSynced = true;
+    else {
+      const tagged = tags.map(environmentOfTag).find(Boolean);
+      service.unlabelled.push({ host, tagged, isPinned: Boolean(candidate || permanent) });
+    }
+  }
+}
+
+function addTo<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): void {
+  sets.set(key, (sets.get(key) ?? new Set<Value>()).add(value));
+}
+
+/** Returns no finding for a cluster that has been upgraded, or that has only one environment. */
+export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<DoctorCheck[]> {
+  // Only a cluster of 0.8.0 has the first capability without the second, until its last member has been upgraded.
+  const { yieldingPreviews, keptClaims } = capabilitiesAt(asked.status?.feature_level ?? 0);
+  if (!yieldingPreviews || keptClaims) return [];
+  try {
+    const { fleet, isFiltered } = await readFleet(asked);
+    const hidden =
+      'The token may read only some instances, so other callers can be affected. Use a token that may read all.';
+    const notes = isFiltered ? [warning(hidden)] : [];
+    if (fleet.environments.size < 2) return notes;
+    const [assumed, ...possible] = await findDefaults(fleet, api);
+    const findings = compare(fleet, assumed);
+    const differing = possible.filter((each) => JSON.stringify(compare(fleet, each)) !== JSON.stringify(findings));
+    if (differing.length > 0) notes.push(warning(describeDoubt(assumed, differing)));
+    return [...findings, ...notes];
+  } catch (error) {
+    return [warning(`The effect of the upgrade on the environments was not checked. ${errorText(error)}`)];
+  }
+}
+
+function warning(text: string): DoctorCheck {
+  return { check: 'upgrade', result: 'warning', details: printable(text) };
+}
+
+async function readFleet({ member, options }: StatusView): Promise<{ fleet: Fleet; isFiltered: boolean }> {
+  const fleet = new Fleet();
+  for (let cursor: string | undefined; ; ) {
+    const query = { include_environment: allEnvironments, limit: maxLimit, cursor };
+    const { value, filtered } = await member.list(query, options);
+    for (const record of value.instances) fleet.add(record);
+    if (value.next === null) return { fleet, isFiltered: filtered === true };
+    cursor = value.next;
+  }
+}
+
+/** The rule of 0.8.0. A caller in an environment fell back to the instances without one, and any other caller got all. */
+function earlierReachOf(caller: Caller, instances: readonly Placed[]): Reach {
+  const own = environmentOfCaller(caller);
+  if (!own) return ['unlabelled', ...standardEnvironments];
+  const step = stepsOf(own).find((each) => instances.some(({ environment }) => environment === each));
+  if (!step) return ['unlabelled'];
+  return kindOfCaller(caller) === 'default' && !isPreview(own) ? [step, 'unlabelled'] : [step];
+}
+
+const entries = z.array(z.object({ Service: z.object({ Tags: z.array(z.string()).nullable() }) }));
+
+/**
+ * Returns the values that the members' option `default-environment` can have, with no value first. A member of 0.8.0 does not
+ * report the option, but Consul's API shows its effect: a lookup without a label omits the other environments.
+ */
+async function findDefaults({ services, environments }: Fleet, api: ConsulApi): Promise<readonly Place[]> {
+  let possible: Place[] = [undefined, ...new Set([...standardEnvironments, ...environments])];
+  const smallFirst = [...services.values()].sort((one, other) => one.size - other.size);
+  for (const environment of standardEnvironments) {
+    const service = smallFirst.find(({ placed }) =>
+      [...placed.values()].some((each) => each.environment === environment),
+    );
+    if (!service) continue;
+    const isFound = async (query: string) => {
+      const found = await api.read(`/v1/health/service/${encodeURIComponent(service.consulName)}?${query}`, entries);
+      return found?.some(({ Service }) => Service.Tags?.includes(environment)) ?? false;
+    };
+    // Consul's API omits an instance without an address, whatever the default is.
+    if (!(await isFound(`tag=${environment}`))) continue;
+    const isShown = await isFound('');
+    const placed = [...service.placed.values()];
+    possible = possible.filter((each) => earlierReachOf(callerOfName(each), placed).includes(environment) === isShown);
+  }
+  return possible;
+}
+
+/** Returns who asks in DNS, xDS and Consul's API without a label. */
+const callerOfName = (byDefault: Place): Caller => (byDefault ? `default:${byDefault}` : 'plain');
+
+function describeDoubt(assumed: Place, others: readonly Place[]): string {
+  const values = formatList(others.map(String), { word: 'or', most: 3 });
+  return `The members do not report their option default-environment. These findings assume ${assumed ?? 'that it is not set'}, and differ if it is ${values}. Any value but production shares the instances without an environment.`;
+}
+
+/** Returns one warning for each effect, with all services that it concerns. */
+function compare(fleet: Fleet, byDefault: Place): DoctorCheck[] {
+  const having = new Map<string, Set<string>>();
+  const outside = [...fleet.environments].filter((each) => each !== 'production').sort();
+  const sharesUnlabelled = (byDefault ?? 'production') !== 'production';
+  for (const service of fleet.services.values()) {
+    const before = [...service.placed.values()];
+    const after = before.map((each) =>
+      sharesUnlabelled && !each.environment ? { ...each, sharedWith: 'all', claimsProduction: false } : each,
+    );
+    const loses = (caller: Caller): boolean => {
+      const [earlier, later] = [earlierReachOf(caller, before), reachOf(caller, after)];
+      return before.some((each, at) => isWithin(earlier, each) && !isWithin(later, after[at] as Placed));
+    };
+    const dependents = fleet.dependents.get(service.name);
+    const effects = [
+      loses('plain') && describePlainName(loses(callerOfName(byDefault))),
+      describeFallback(service, outside.filter(loses), dependents),
+      ...describeMisplaced(service, fleet, dependents),
+    ];
+    for (const effect of effects) if (effect) addTo(having, effect, service.name);
+  }
+  return [...having.keys()].sort().map((effect) => {
+    const services = [...(having.get(effect) ?? [])].sort();
+    const rest = services.length > maxNamed ? ' With --json, this finding lists all its services.' : '';
+    return { ...warning(`${formatList(services, { most: maxNamed })}: ${effect}${rest}`), services };
+  });
+}
+
+/** @param concernsNames is false if the members' default environment decides in DNS, xDS and Consul's API */
+function describePlainName(concernsNames: boolean): string {
+  const who = concernsNames ? 'a caller' : 'a client';
+  const proxies = concernsNames
+    ? ' If Traefik or Prometheus picks those instances, set MANIFEST_DEFAULT_ENVIRONMENT=all on its agent or on the members.'
+    : '';
+  return `After the upgrade, ${who} without an environment gets only production, and no longer the instances in staging or development. Set MANIFEST_ENVIRONMENT on each caller outside production or on its agent, or name the environment in its lookup.${proxies}`;
+}
+
+/** @param losers the environments whose callers get the instances without an environment only before the upgrade */
+function describeFallback(
+  { isSynced }: Service,
+  losers: readonly Environment[],
+  dependents?: Set<Place>,
+): string | false {
+  if (losers.length === 0) return false;
+  const declared = losers.filter((each) => dependents?.has(each));
+  const effect =
+    declared.length > 0
+      ? `Services in ${formatList(declared, { most: 3 })} depend on instances without an environment, and no longer reach them after the upgrade.`
+      : 'Callers outside production may use instances without an environment, and no longer reach them after the upgrade.';
+  const where = isSynced ? ' Change synced instances at their origin.' : '';
+  return `${effect} Give the instances their environment, or add "${sharedKey}: true" to their metadata.${where} In a cluster without production, set the members' option default-environment instead.`;
+}
+
+/** Finds the instances without an environment whose tag, or else whose host, points to one outside production. */
+function describeMisplaced({ unlabelled }: Service, { hosts }: Fleet, dependents?: Set<Place>): string[] {
+  const isUsedByProduction = dependents?.has('production') || dependents?.has(undefined);
+  return unlabelled.flatMap(({ host, tagged, isPinned }) => {
+    const beside = hosts.get(host);
+    const [home] = tagged ? [tagged] : beside?.size === 1 ? beside : [];
+    if (home === undefined || home === 'production') return [];
+    const sign = `its tags or its host suggest ${home}`;
+    if (isPinned)
+      return `A candidate or a permanent instance has no environment, but ${sign}. After the upgrade, a program in ${home} cannot register it that way. Name its environment, and stop the old candidates first.`;
+    if (!isUsedByProduction) return [];
+    return `Production depends on an instance without an environment, but ${sign}. After the upgrade, MANIFEST_ENVIRONMENT of its program or agent moves it there. If production needs it, register it in production, and share it.`;
+  });
+}
