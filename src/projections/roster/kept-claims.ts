@@ -15,7 +15,8 @@ import type { EventHeader, InstanceHeader } from '../../shared/replicated/instan
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
-import { isHealthyWithoutEnvironment, type ListedService } from '../../state/registry/catalog/listed-service.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { isHealthyUnlabelled } from '../../state/registry/catalog/service-counts.ts';
 import type { ProjectionHost } from '../../state/registry/projection.ts';
 import { earnsClaim, hasEarnedClaim, isOfProduction } from './claim-rules.ts';
 import { ClaimTable } from './claim-table.ts';
@@ -211,7 +212,7 @@ function changedClaimants(header: EventHeader, catalog: ReadonlyCatalog | undefi
 
 function groupOf(instance: InstanceHeader | null): Group | undefined {
   if (!instance) return undefined;
-  return isHealthyWithoutEnvironment(instance) ? 'unlabelled' : instance.registration.metadata.environment;
+  return isHealthyUnlabelled(instance) ? 'unlabelled' : instance.registration.metadata.environment;
 }
 
 function sizeOfGroup(listed: ListedService | undefined, group: Group): number {

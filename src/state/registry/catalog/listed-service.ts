@@ -1,7 +1,7 @@
 import { type LazyList, mapped } from '../../../shared/base/lazy-list.ts';
 import { canHaveSpellings } from '../../../shared/replicated/consul/spellings.ts';
 import { isFurther, isPreview } from '../../../shared/replicated/environment-names.ts';
-import { type InstanceHeader, interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
+import { interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import type {
   CatalogConditions,
@@ -17,7 +17,7 @@ import type { PackedRegistration, Peers, Shareable } from './packed-registration
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row, RowReader } from './rows.ts';
-import { healthOf, makeNode, numbersOf, sizeOf } from './service-counts.ts';
+import { drained, healthOf, isHealthyUnlabelled, makeNode, numbersIn, numbersOf, sizeOf } from './service-counts.ts';
 import type { Sites } from './sites.ts';
 import { newestFirst } from './sorted-versions.ts';
 import type { StatusRun } from './status-runs.ts';
@@ -162,7 +162,7 @@ export class ListedService implements Peers {
     return this.#furtherEnvironments;
   }
 
-  /** The number of instances for which `isHealthyWithoutEnvironment` holds. */
+  /** The number of instances for which `isHealthyUnlabelled` holds. */
   get healthyWithoutEnvironment(): number {
     return this.#healthyWithoutEnvironment;
   }
@@ -357,7 +357,7 @@ export class ListedService implements Peers {
     this.#counts[status] += change;
     const { environment } = registration.metadata;
     if (environment !== undefined) this.#countIn(environment, status, change);
-    else if (isHealthyWithoutEnvironment(row)) this.#healthyWithoutEnvironment += change;
+    else if (isHealthyUnlabelled(row)) this.#healthyWithoutEnvironment += change;
     this.#node = null;
     this.#summary = null;
   }
@@ -457,17 +457,7 @@ export class ListedService implements Peers {
     const whole = this.summary();
     if (environment === undefined || this.sizeIn(environment) === this.size) return whole;
     if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
-    const counts = { up: 0, unknown: 0, unhealthy: 0 };
-    const versions = new Map<string, number>();
-    let draining = 0;
-    for (const instance of this.headers()) {
-      const { version, metadata } = instance.registration;
-      if (metadata.environment !== environment) continue;
-      counts[instance.status]++;
-      versions.set(version, (versions.get(version) ?? 0) + 1);
-      draining += drained(instance);
-    }
-    const numbers = numbersOf(counts, draining, newestFirst([...versions.keys()]), (each) => versions.get(each) ?? 0);
+    const numbers = numbersIn(this.headers(), environment);
     const { dependencies } = isPreview(environment) ? this.nodeIn(environment as Environment) : whole;
     this.#part = { of: whole, environment, summary: { ...whole, ...numbers, dependencies } };
     return this.#part.summary;
@@ -505,10 +495,3 @@ null as unknown as keyof CatalogConditions satisfies
   | 'environment'
   | 'version'
   | 'metadata';
-
-/** Returns whether an instance claims its service for production without naming that environment. */
-export function isHealthyWithoutEnvironment({ registration, status, presumed }: InstanceHeader): boolean {
-  return registration.metadata.environment === undefined && status !== 'unhealthy' && presumed !== 'unhealthy';
-}
-
-const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);

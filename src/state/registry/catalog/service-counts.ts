@@ -1,7 +1,9 @@
 /** Turns the numbers of instances in each status into the fields that reads show for a service. */
 
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { CatalogNode } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Status } from '../../../shared/replicated/records.ts';
+import { newestFirst } from './sorted-versions.ts';
 
 export function makeNode(
   name: string,
@@ -45,3 +47,25 @@ export function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Sta
   if (up > 0) return 'up';
   return unknown > 0 ? 'unknown' : 'unhealthy';
 }
+
+/** Works like `numbersOf` for the instances in one environment. */
+export function numbersIn(instances: Iterable<InstanceHeader>, environment: string): ReturnType<typeof numbersOf> {
+  const counts = { up: 0, unknown: 0, unhealthy: 0 };
+  const versions = new Map<string, number>();
+  let draining = 0;
+  for (const instance of instances) {
+    const { version, metadata } = instance.registration;
+    if (metadata.environment !== environment) continue;
+    counts[instance.status]++;
+    versions.set(version, (versions.get(version) ?? 0) + 1);
+    draining += drained(instance);
+  }
+  return numbersOf(counts, draining, newestFirst([...versions.keys()]), (each) => versions.get(each) ?? 0);
+}
+
+/** Returns whether an instance claims its service for production without naming that environment. */
+export function isHealthyUnlabelled({ registration, status, presumed }: InstanceHeader): boolean {
+  return registration.metadata.environment === undefined && status !== 'unhealthy' && presumed !== 'unhealthy';
+}
+
+export const drained = ({ maintenance }: InstanceHeader): number => (maintenance?.draining ? 1 : 0);
