@@ -29,6 +29,7 @@ import { isRaised } from '../context/running-level.ts';
 import { overloaded } from './call-errors.ts';
 import type { ClusterNotes } from './cluster-notes.ts';
 import { ruleOf } from './command-rules.ts';
+import { IdGuard } from './id-guard.ts';
 import { type Amount, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
 /** A larger command has so many heartbeats that the cost of its round of consensus does not matter. */
@@ -90,6 +91,7 @@ interface Accepted {
 export class Proposals {
   readonly #context: MemberContext;
   readonly #parts: ProposalsParts;
+  readonly #ids: IdGuard;
   /**
    * The limit for the estimated memory of `#kept`. Further commands are decoded a second time when they are applied.
    */
@@ -123,6 +125,7 @@ export class Proposals {
   constructor(context: MemberContext, parts: ProposalsParts) {
     this.#context = context;
     this.#parts = parts;
+    this.#ids = new IdGuard(context);
     this.#maxKeptBytes = memoryBudget(context.settings.heapLimitBytes).decoded;
   }
 
@@ -209,9 +212,9 @@ export class Proposals {
         const data = stamped(forwarded.command);
         const { share, freesLock } = ruleOf(command);
         // Each command has its own share: a heartbeat must not be refused because of the registrations around it.
-        const refusal = this.#mustWait(command, size, this.#lastIndex + block.length - appliedIndex)
-          ? 'later'
-          : this.#context.raft.refusalOf(blockBytes + data.length, share);
+        const missed = this.#lastIndex + block.length - appliedIndex;
+        const mustWait = this.#mustWait(command, size, missed) || !this.#ids.admits(requestId, command);
+        const refusal = mustWait ? 'later' : this.#context.raft.refusalOf(blockBytes + data.length, share);
         if (refusal !== null) {
           (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
           continue;
@@ -266,6 +269,7 @@ export class Proposals {
       : null;
     const inLog = { index: Number.POSITIVE_INFINITY, size, replaces };
     this.#enter(requestId, inLog);
+    this.#ids.proposed(requestId, command, () => inLog.index);
     return inLog;
   }
 
@@ -337,6 +341,7 @@ export class Proposals {
       if (kind === 'command') this.#enter(requestIdOf(data), { index, size: nothing, replaces: null });
     }
     this.#inheritedIndex = unapplied.findLast(({ kind }) => kind === 'command')?.index ?? 0;
+    this.#ids.beginTerm(this.#inheritedIndex);
     this.#lastIndex = unapplied.at(-1)?.index ?? 0;
   }
 }

@@ -310,6 +310,11 @@ export class RegistryState<Reader = unknown> {
     return [...this.#tombstones.restarts.of(service)];
   }
 
+  /** Whether a repetition of this request would get the result of its first attempt. */
+  remembers(requestId: string): boolean {
+    return this.#requests.find(requestId) !== undefined;
+  }
+
   /** The estimated heap memory of the remembered request results, the tombstones, the departures in the rosters, and the handovers. */
   get rememberedBytes(): Readonly<Record<'requests' | 'tombstones' | 'rosters' | 'handovers', number>> {
     const [rosters, handovers] = [this.#executor.projection.departedBytes, this.#executor.elections.handoverBytes];

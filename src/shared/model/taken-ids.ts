@@ -1,0 +1,60 @@
+/**
+ * Environments are often deployed from the same files, and so have the same ids. These rules keep a registration outside
+ * production from replacing the instance of another environment, and let production take its id back.
+ */
+
+import { addressOf } from '../replicated/drains/addresses.ts';
+import { isPreview, isStandard } from '../replicated/environment-names.ts';
+import { refusalOfMove } from '../replicated/environment-refusals.ts';
+import { RegistryError } from '../replicated/errors.ts';
+import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
+import { assumedEnvironment, type Registration } from '../replicated/records.ts';
+import { sortedJson } from '../replicated/validation/json-values.ts';
+
+/** The fields of a registration or a record that show where an instance runs. */
+export type IdHolder = Pick<Registration, 'interfaces' | 'metadata' | 'permanent' | 'compat'>;
+
+const wildcard = /^(0\.0\.0\.0|\[::\]):/;
+const advice = 'Give your instance another id, or deregister the listed one first.';
+
+const environmentOf = ({ metadata }: IdHolder): string => metadata.environment ?? assumedEnvironment;
+
+/** Whether a registration may be refused the id of a listed instance. The state machine has stricter rules for previews. */
+export function needsFreeId(wanted: IdHolder): boolean {
+  return environmentOf(wanted) !== 'production' && !isPreview(environmentOf(wanted));
+}
+
+/** Whether a registration would take the id of an instance that it must not replace. */
+export function takesForeignId(wanted: IdHolder & InstanceKey, listed: IdHolder): boolean {
+  const [from, to] = [listed.metadata.environment, wanted.metadata.environment];
+  // The state machine decides about a preview's id, and refuses the other moves of further environments at any address.
+  if (!needsFreeId(wanted) || from === to || isPreview(from) || refusalOfMove(wanted, from, to)) return false;
+  return !isSameInstance(wanted, listed);
+}
+
+/** Whether production's registration meets an instance of staging or development, which got the id while it was free. */
+export function takesIdBack(wanted: IdHolder, listed: IdHolder): boolean {
+  const from = environmentOf(listed);
+  const isOfOthers = isStandard(from) && from !== 'production';
+  return environmentOf(wanted) === 'production' && isOfOthers && !isSameInstance(wanted, listed);
+}
+
+/** In Consul's API, an id belongs to one machine, which may give its service another address. */
+function isSameInstance(wanted: IdHolder, listed: IdHolder): boolean {
+  if (wanted.compat && listed.compat) return wanted.compat.consul.agent === listed.compat.consul.agent;
+  const address = addressOf(wanted);
+  if (address !== undefined && !wildcard.test(address)) return address === addressOf(listed);
+  // A wildcard or a missing address is the same on all machines. It identifies only an instance that has no process.
+  return listed.permanent === true && sortedJson(wanted.interfaces) === sortedJson(listed.interfaces);
+}
+
+export function takenIdError(wanted: IdHolder & InstanceKey, listed: IdHolder): RegistryError {
+  const place = listed.metadata.environment ?? 'production (it has no environment)';
+  const message = `Instance '${wanted.id}' of service '${wanted.name}' is listed in ${place}. A registration in ${environmentOf(wanted)} can replace it only from the same address, which must not be a wildcard. ${advice}`;
+  return new RegistryError('validation_error', message, { field: 'id' });
+}
+
+/** The leader forwards only the code, the field and the message of an error, and other errors have the same code and field. */
+export function isTakenIdError(error: unknown): boolean {
+  return error instanceof RegistryError && error.field === 'id' && error.message.endsWith(advice);
+}
