@@ -78,7 +78,7 @@ test.each(['rest', 'grpc'])(
 
 test.each([
   [undefined, undefined],
-  ['staging-qa', 'The client is in staging-qa, but the instance has no environment'],
+  ['production', undefined],
   ['', 'MANIFEST_ENVIRONMENT is empty'],
 ])('with the variable %j, a registration is sent as it is given', async (variable, warning) => {
   const member = await ScriptedMember.start(() => ({
@@ -201,13 +201,13 @@ test.each([
 });
 
 test.each([
-  ['fix-crash-on-login-on-staging', true],
-  ['feature/x-on-Staging-qa', true],
-  [`${preview}.or-base`, true],
-  ['pr-12-on-production', true],
-  ['runs-on-metal', false],
-  ['based-on-devuan', false],
-])('with the variable %s, the refusal of a registration without an environment is %s', async (variable, isRefused) => {
+  'fix-crash-on-login-on-staging',
+  'feature/x-on-Staging-qa',
+  `${preview}.or-base`,
+  'pr-12-on-production',
+  'runs-on-metal',
+  'stagign',
+])('with the invalid variable %s, a registration without an environment is refused', async (variable) => {
   const name = `invalid-${variable.replace(/\W/g, '-').toLowerCase()}`;
   const flags = ['--version', '1.0.0', '--interface', 'CLI=cli', '--permanent'];
   const registerIn = async (environment?: string) => {
@@ -223,8 +223,8 @@ test.each([
     ];
   };
   for (const { code, err } of await registerIn())
-    expect([code, err.includes('MANIFEST_ENVIRONMENT must be')], err).toEqual([isRefused ? 2 : 0, isRefused]);
-  expect(Object.keys(await placesOf(name))).toHaveLength(isRefused ? 0 : 3);
+    expect([code, err.includes('MANIFEST_ENVIRONMENT must be')], err).toEqual([2, true]);
+  expect(Object.keys(await placesOf(name))).toHaveLength(0);
   for (const { code, err } of await registerIn('staging')) expect(code, err).toBe(0);
 });
 
@@ -244,25 +244,27 @@ test.each([
 
 test.each([
   [preview, 'production', 'is in production'],
-  [preview, undefined, 'has no environment'],
+  [preview, undefined, 'is in production'],
   [preview, preview, undefined],
-  ['staging', 'production', undefined],
-])('with the variable %s, a call by id to an instance in %s warns: %s', async (variable, environment, warning) => {
+  ['staging', 'production', 'is in production'],
+])('with the variable %s, a call by id to an instance in %s is refused: %s', async (variable, environment, refusal) => {
   await apis.registry.register(body('by-id', 'a', { environment }));
   for (const command of ['drain', 'deregister']) {
     const { code, err } = await commandIn(variable, command, 'by-id', 'a');
     const lines = err.split('\n').filter((line) => line.includes('MANIFEST_ENVIRONMENT'));
-    expect([code, lines], command).toEqual([0, warning ? [expect.stringContaining(`by-id/a ${warning}`)] : []]);
+    expect([code, lines], command).toEqual(refusal ? [2, [expect.stringContaining(`by-id/a ${refusal}`)]] : [0, []]);
   }
+  if (refusal) await apis.registry.deregister({ name: 'by-id', id: 'a' });
 });
 
 test.each([
   [preview, true],
-  ['feature/x-on-staging', true],
-  ['staging', false],
-])('the warning of a host agent that is started with the variable %s is %s', async (variable, isGiven) => {
-  const { code, out } = await commandIn(variable, 'agent', '--node', 'web-4', '--dry-run');
-  expect([code, /ignores MANIFEST_ENVIRONMENT.*manifest_environment/.test(out)]).toEqual([0, isGiven]);
+  ['feature/x-on-staging', false],
+  ['staging', true],
+])('whether a host agent accepts the variable %s is %s', async (variable, isAccepted) => {
+  const { code, out, err } = await commandIn(variable, 'agent', '--node', 'web-4', '--dry-run');
+  expect([code === 0, (out + err).includes('MANIFEST_ENVIRONMENT must be')]).toEqual([isAccepted, !isAccepted]);
+  expect(out).not.toContain('ignores MANIFEST_ENVIRONMENT');
 });
 
 test("register --keep-alive does not wait for a preview's instance that has its id", async () => {
@@ -283,7 +285,7 @@ test("the manual's token for the base's lock takes that lock, and changes no ins
   await expect(client.deregister({ name: 'of-base', id: 'a' })).rejects.toMatchObject({ code: 'forbidden' });
 });
 
-test('get and wait in a preview find its instances, and all that they find without the variable', async () => {
+test('get in a preview also finds its instances, and wait counts only those that the preview reaches', async () => {
   const places = {
     'job-own': [undefined, 'production', 'staging', preview],
     'job-only': [preview],
@@ -296,8 +298,11 @@ test('get and wait in a preview find its instances, and all that they find witho
     const found = environments.filter((each) => each !== 'pr-13-on-staging').map((each) => `${name}/${each ?? 'none'}`);
     const { out } = await commandIn(preview, 'get', name, '-o', 'name');
     expect(out.trim().split('\n').sort()).toEqual(found.sort());
-    const { code, err } = await commandIn(preview, 'wait', name, '--count', String(found.length), '--timeout', '20s');
-    expect([code, err.includes('do not call')], name).toEqual([0, name === 'job-other']);
+    const waitFor = async (count: number, timeout: string) =>
+      (await commandIn(preview, 'wait', name, '--count', String(count), '--timeout', timeout)).code;
+    const reached = name === 'job-other' ? 0 : 1;
+    if (reached > 0) expect(await waitFor(reached, '20s'), name).toBe(0);
+    expect(await waitFor(reached + 1, '0.1s'), name).toBe(6);
   }
   const getIn = async (variable: string, ...words: string[]) =>
     (await commandIn(variable, 'get', 'job-own', ...words, '-o', 'name')).out;

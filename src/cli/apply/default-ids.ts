@@ -4,6 +4,7 @@
  * an edited entry from that of another file, so a replacement that ends a lookup gets a warning.
  */
 
+import { takesForeignId } from '../../shared/model/taken-ids.ts';
 import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/replicated/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../shared/replicated/records.ts';
 import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
@@ -63,7 +64,8 @@ export function replacementRefusal(entry: Wanted, before: Findable, siblings: re
   if (hasOnlyLabels && (hasSameNames(before, entry) || isHandedOver(before, siblings))) return undefined;
   const { id } = entry;
   const ownId = `${id}-${environmentPartsOf(entry)[0] ?? environmentsOf(entry)[0] ?? 'shared'}`;
-  const cannotMove = [entry, before].some(({ metadata }) => isFurther(metadata.environment));
+  const cannotMove =
+    takesForeignId(entry, before) || [entry, before].some(({ metadata }) => isFurther(metadata.environment));
   return (
     `The entry has no id, and would move this instance from ${placeOf(before)} to ${placeOf(entry)}. ` +
     `Add "id: ${ownId}" for a separate instance${cannotMove ? '' : `, or "id: ${id}" to move this one`}.`

@@ -16,6 +16,9 @@ const stamps = ['revision', 'lease_id', 'leader_token', 'registered_at', 'last_h
 /** The results of a check in a record. */
 const checkResults = ['status', 'output'];
 
+/** These fields say who reaches an instance. They depend on the reader and on other instances, so a copy never has to match. */
+const reachFields = ['claims', 'shared_with', 'caller'];
+
 type Settings = Pick<MaintenanceUpdate, 'draining' | 'weight'>;
 
 function settingsOf({ draining = false, weight = defaultWeight }: Settings): Settings {
@@ -43,7 +46,11 @@ export function readOnlyWarnings(entry: FileEntry, before: InstanceRecord | unde
 }
 
 function ignoredFields({ given, complete }: FileEntry, before: InstanceRecord | undefined): readonly string[] {
-  const handled: readonly string[] = [...clientFields, ...operatorFields, ...('revision' in given ? stamps : [])];
+  const handled: readonly string[] = [
+    ...clientFields,
+    ...operatorFields,
+    ...('revision' in given ? [...stamps, ...reachFields] : []),
+  ];
   // The checks of a new instance decide its status, and a record from the history can be that of a removal.
   const isStatusOpen = given.status === 'down' || (!before && complete.checks !== undefined && 'revision' in given);
   const actual = new Map(Object.entries({ status: 'up', ...before, ...(isStatusOpen && { status: given.status }) }));

@@ -9,8 +9,9 @@ import type { ManifestClient } from '../../client/index.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
 import { ownedBySource } from '../../shared/model/sources/source-errors.ts';
+import { takenIdError, takesForeignId } from '../../shared/model/taken-ids.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
-import { ignoredEnvironmentWarning } from '../options/ignored-environment.ts';
+import { emptyVariableWarning } from '../options/command-environment.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
 import { leftBehindWarning, moveWarning, replacementRefusal, replacementWarning, twinRefusal } from './default-ids.ts';
@@ -62,7 +63,7 @@ export async function nativeSteps(
     const before = listed.get(keyOf(entry.complete));
     const warnings = [
       isDryRun && minUpProblem(metadata),
-      ignoredEnvironmentWarning(metadata, 'metadata.environment'),
+      emptyVariableWarning(metadata.environment),
       !before && entry.hasDefaultId && leftBehindWarning(entry.complete, unmentioned.get(name) ?? []),
       ...warningsOf(entry, before, remaining.get(name) ?? []),
     ];
@@ -143,9 +144,16 @@ function refusalsOf(entries: readonly FileEntry[], listed: ReadonlyMap<string, I
       (before && leaseRefusal(entry, before)) ||
       (hasDefaultId && twinRefusal(complete, before, fixed)) ||
       (hasDefaultId && before && replacementRefusal(complete, before, siblings.get(complete.name) ?? [])) ||
+      (before && takenIdRefusal(entry, before)) ||
       (before && hiddenPartsRefusal(entry, before));
     return refusal ? printable(`${key}: ${refusal}`) : [];
   });
+}
+
+/** The registry would refuse this entry too, but only after the entries before it are written. */
+function takenIdRefusal(entry: FileEntry, before: InstanceRecord): string | undefined {
+  const isRefused = !updateFor(entry, before) && takesForeignId(entry.complete, before);
+  return isRefused ? takenIdError(entry.complete, before).message : undefined;
 }
 
 /** Ends the command before its first write. Ids depend on each other, so applying only some entries would do harm too. */

@@ -51,9 +51,8 @@ export async function copyInstance(
     manifest.throwIfUnusable(response);
     return response;
   };
-  if (Service.Kind !== '') return without('skipped', 'It is part of the service mesh, which Manifest does not have.');
-  if (nativeName(Service.Service) === membersService)
-    return without('skipped', 'This name is reserved for the members of Manifest.');
+  const reason = whyNeverCopied(entry);
+  if (reason) return without('skipped', reason);
   try {
     const ofNode = Checks.find(({ ServiceID, Status }) => ServiceID === '' && Status === 'critical');
     if (!ofNode) return { ...names, result: 'copied', ...(await register(entry, put, validSeconds)) };
@@ -63,6 +62,13 @@ export async function copyInstance(
     if (error instanceof CopyRefusedError) return without('failed', error.message);
     throw error;
   }
+}
+
+export function whyNeverCopied({ Service }: HealthEntry): string | undefined {
+  if (Service.Kind !== '') return 'It is part of the service mesh, which Manifest does not have.';
+  return nativeName(Service.Service) === membersService
+    ? 'This name is reserved for the members of Manifest.'
+    : undefined;
 }
 
 export function notCopied({ Node, Service }: HealthEntry, result: ImportOutcome['result'], why: string): ImportOutcome {

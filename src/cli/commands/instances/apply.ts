@@ -59,6 +59,7 @@ A file:
 
 The default version is 0.0.0. Entries without an id are named postgres, postgres-2, and so on.
 In a further environment, the ids have its name, as in postgres-staging-qa.
+With MANIFEST_ENVIRONMENT outside production, each entry must name its environment. Only a preview is added by itself.
 `)
     .action((paths: string[], flags: ApplyFlags) => apply(paths, flags, io));
 }

@@ -2,13 +2,15 @@ import semver from 'semver';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { filterHelp } from '../../../shared/model/queries/filter-help.ts';
 import { type FilterParameter, filterParameters } from '../../../shared/model/queries/query-parameters.ts';
+import { boundaryTextOfRecords } from '../../../shared/model/selector/boundary-text.ts';
+import { reachedRecords } from '../../../shared/model/selector/reach.ts';
 import { defaultVisibility, naming } from '../../../shared/model/visibility.ts';
 import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { matchesAs, statusFor } from '../../../shared/replicated/queries/filters.ts';
 import { showsEnvironment } from '../../../shared/replicated/queries/visible-filter.ts';
-import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { Environment, InstanceRecord } from '../../../shared/replicated/records.ts';
 import { inAllEnvironments } from '../../options/command-client.ts';
 
 /** An explanation reads at most this many instances, and has at most `maxLines` lines. */
@@ -54,6 +56,21 @@ export async function exclusionsOf(calls: RegistryCalls, filter: InstanceFilter)
   }
   const more = lines.size > maxLines ? [`and ${lines.size - maxLines} more`] : [];
   return { lines: [...[...lines].slice(0, maxLines), ...more], preReleaseHint };
+}
+
+/** Explains for each service why a caller reaches none of its instances. It is empty if the registry does not respond. */
+export async function boundaryTextsOf(
+  calls: RegistryCalls,
+  services: readonly string[],
+  { datacenter }: InstanceFilter,
+  caller: Environment,
+): Promise<readonly string[]> {
+  const texts = services.map(async (name) => {
+    const found = await calls.getInstances(name, inAllEnvironments({ datacenter }), { timeoutMs }).catch(() => null);
+    const records = found?.value ?? [];
+    return (reachedRecords(records, caller).length === 0 && boundaryTextOfRecords(records, caller)) || [];
+  });
+  return (await Promise.all(texts)).flat();
 }
 
 /** Returns the registry's message if it has no copy of the region that the filter names, and otherwise `null`. */

@@ -3,12 +3,14 @@ import { z } from 'zod';
 import { append } from '../../../shared/base/groups.ts';
 import { type HealthEntry, healthEntries } from '../../../shared/consul/imported.ts';
 import { serversService } from '../../../shared/consul/members-alias.ts';
+import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
 import { type ConsulApi, exampleConsulUrl, readBody } from '../../../sync/consul/consul-api.ts';
 import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
-import { copyInstance, type ImportOutcome, notCopied } from '../../consul/copy-instance.ts';
+import { copyInstance, type ImportOutcome, notCopied, whyNeverCopied } from '../../consul/copy-instance.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { followedAmong } from '../../consul/followed.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
+import { emptyVariableWarning, metaInEnvironmentOfCommand } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -39,6 +41,8 @@ export function addImportCommand(program: CommandWithHelp, io: CommandIo): void 
     .addExamples(`
   $ chora-manifest import consul ${exampleConsulUrl} --dry-run
   $ chora-manifest import consul ${exampleConsulUrl}
+
+With MANIFEST_ENVIRONMENT outside production, each service must name its environment in Consul. Only a preview is added by itself.
 `)
     .action((_source: string, url: string, flags: ImportFlags) => importConsul(url, flags, io));
 }
@@ -63,8 +67,12 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   const onForbidden = !flags.dryRun && (await mayWrite(manifest)) ? noteForbidden : undefined;
   const followed = await followedAmong(entries, manifest);
   const bySource = new Map<string | undefined, ImportOutcome[]>();
-  for (const entry of entries) {
+  // All entries get their environment before the first write, so that a refusal leaves no partial import.
+  const planned = entries.map((entry) => {
     const source = followed.get(entry);
+    return { source, entry: source || whyNeverCopied(entry) ? entry : inEnvironmentOfCommand(entry) };
+  });
+  for (const { source, entry } of planned) {
     const copy = source
       ? notCopied(entry, 'skipped', `The source ${source} already has it.`)
       : await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden);
@@ -79,6 +87,7 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   }
   const warnings = [
     ...warningsAbout(bySource, flags),
+    ...new Set(planned.flatMap(({ entry }) => emptyVariableWarning(environmentIn(metaOf(entry))) ?? [])),
     ...(keys?.warnings ?? []),
     ...(await leftoversIn(consul, entries)),
   ];
@@ -87,6 +96,16 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   if (failed > 0 && keys?.failure) io.writeError(`warning: ${printable(keys.failure.message)}\n`);
   if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`, exitCode);
   if (keys?.failure) throw keys.failure;
+}
+
+const metaOf = ({ Service }: HealthEntry): Readonly<Record<string, string>> =>
+  z.record(z.string(), z.string()).safeParse(Service.Meta).data ?? {};
+
+function inEnvironmentOfCommand(entry: HealthEntry): HealthEntry {
+  const { Service } = entry;
+  const given = metaOf(entry);
+  const Meta = metaInEnvironmentOfCommand(given, `${Service.ID} has no environment in Consul, so nothing was copied.`);
+  return Meta === given ? entry : { ...entry, Service: { ...Service, Meta } };
 }
 
 async function mayWrite(manifest: ConsulApi): Promise<boolean> {

@@ -5,6 +5,7 @@ import { isNewRejection, type KeepOptions } from '../../../client/registration/k
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../consensus/transport/address.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
+import { takenIdError, takesForeignId } from '../../../shared/model/taken-ids.ts';
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
@@ -12,6 +13,7 @@ import { longName } from '../../../shared/replicated/environment-names.ts';
 import { displacesPreview } from '../../../shared/replicated/environment-refusals.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceRecord, RegistrationBody } from '../../../shared/replicated/records.ts';
+import { emptyVariableWarning, inEnvironmentOfCommand } from '../../options/command-environment.ts';
 import {
   addConnectionOptions,
   type ConnectionFlags,
@@ -19,7 +21,6 @@ import {
   lastingClientFor,
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
-import { ignoredEnvironmentWarning, placeInPreview } from '../../options/ignored-environment.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandEnded, usageError } from '../../terminal/exit-codes.ts';
@@ -171,6 +172,8 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
   Use a file that contains {"name": "billing", "version": "2.1.0", "interfaces": {"REST": "http://10.0.0.7:9000"}}:
   $ chora-manifest register --file billing.json --id billing-1 --keep-alive -- node server.js
 
+With MANIFEST_ENVIRONMENT outside production, that is the default of --environment. Except in a preview, --candidate and --permanent then need --environment.
+
 With --keep-alive:
   - Signals are forwarded to your service, and its exit code is returned (128 + N after signal N).
   - The history records the exit code or the signal with which your service ended.
@@ -204,9 +207,12 @@ async function register(
   }
   const readyAt = flags.readyAt === undefined ? null : parseReadyAddress(flags.readyAt, flags.keepAlive);
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
-  const registration = placeInPreview(recordFrom(name, flags, io)) as unknown as RegistrationBody;
+  const registration = inEnvironmentOfCommand(
+    recordFrom(name, flags, io),
+    '--environment',
+  ) as unknown as RegistrationBody;
   const stopSignal = parseStopSignal(flags);
-  const warning = ignoredEnvironmentWarning(registration.metadata, '--environment');
+  const warning = emptyVariableWarning(registration.metadata?.environment);
   if (warning) io.writeError(`warning: ${warning}\n`);
   if (flags.keepAlive) {
     // This process cannot know when the service has stopped leading, so it must not confirm that to the next leader.
@@ -259,13 +265,14 @@ async function runRegistered(
   await requireRunnable(command, report);
   // The registration is validated here, because the registry may see it only after the service has started. The schemas
   // are imported on demand, so that other commands start faster.
-  (await import('../../options/valid-registration.ts')).validRegistration(registration);
+  const complete = (await import('../../options/valid-registration.ts')).validRegistration(registration);
   const client = await lastingClientFor(flags);
   const child = new ChildCommand(io.signals, terminalUse().isShared, stopSignal);
   try {
     const stopping = new AbortController();
     const conditions = readyAt ? [whenReady(readyAt, stopping.signal, report)] : [];
     const holder = await findHolder(flags, registration);
+    if (holder && takesForeignId(complete, holder)) throw takenIdError(complete, holder);
     // An instance of a preview gives way at once.
     if (holder && !displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
       report(

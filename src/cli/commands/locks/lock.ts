@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
 import { basename } from 'node:path';
 import { type HeldLock, LockNotAcquiredError, type LockOptions, type ManifestClient } from '../../../client/index.ts';
-import { sharedLockNotice } from '../../../shared/model/own-preview.ts';
+import { sharedLockNotice } from '../../../shared/model/own-environment.ts';
 import { claimTtl, maxOwnerCharacters } from '../../../shared/replicated/locks/locks.ts';
+import { namedEnvironment } from '../../options/command-environment.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
-import { previewOfCommand } from '../../options/ignored-environment.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -77,7 +77,7 @@ async function lock(name: string, command: readonly string[], flags: LockFlags, 
   const ttlMs = parseTtlMs(flags.ttl);
   const options = { ttl: ttlMs / 1_000, waitMs: waitMsOf(flags.wait), environment: flags.environment };
   await requireRunnable(command, report);
-  const notice = sharedLockNotice(previewOfCommand(), flags.environment);
+  const notice = sharedLockNotice(namedEnvironment(), flags.environment);
   if (notice) report(notice);
   using client = await lastingClientFor(flags);
   const terminal = terminalUse();

@@ -26,7 +26,7 @@ test('each command that reads services accepts --environment', async () => {
 
 const web = { name: 'web', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
 
-test('get shows one environment, and the variable of the clients hides nothing', async () => {
+test('get shows one environment, and the variable of the clients hides nothing from get', async () => {
   await using registry = await startTestRegistry();
   using client = new ManifestClient(registry.url);
   for (const environment of ['production', 'staging'] as const) {
@@ -37,5 +37,5 @@ test('get shows one environment, and the variable of the clients hides nothing',
   expect((await get('--environment', 'development')).err).toContain("'web' is registered in development.");
   process.env.MANIFEST_ENVIRONMENT = 'development';
   onTestFinished(() => void delete process.env.MANIFEST_ENVIRONMENT);
-  expect((await run(['wait', 'web', '--count', '2', '--timeout', '5s', '--url', registry.url])).code).toBe(0);
+  expect((await get()).out.trim().split('\n').sort()).toEqual(['web/production', 'web/staging']);
 });
