@@ -120,7 +120,10 @@ class Live(unittest.TestCase):
             with self.subTest(filters):
                 found = self.reader.list_services(**filters)  # type: ignore[arg-type]
                 self.assertEqual([each["id"] for each in found], expected)
-        self.assertEqual([each["id"] for each in self.reader.get_instances("live-filter", tag="live-y")], ["a"])
+        # The unlabelled instance claims the service for production, so a lookup must name staging.
+        self.assertEqual(self.reader.get_instances("live-filter", tag="live-y"), [])
+        found = self.reader.get_instances("live-filter", tag="live-y", environment="staging")
+        self.assertEqual([each["id"] for each in found], ["a"])
 
     def test_a_long_list_is_read_whole(self) -> None:
         ids = {f"crowd-{n:04}" for n in range(1_100)}

@@ -183,11 +183,12 @@ class InEnvironment(WithRegistry):
         self.put("s", "staging")
         client = self.connect(PREVIEW)
         cache = self.cache_of(client)
-        for reason, ids in {"exit code 0": ["s"], "exit code 1": [], "stopped by SIGTERM": ["s"], "signal SIGKILL": []}.items():
+        borrows = {"exit code 0": True, "exit code 1": False, "stopped by SIGTERM": True, "signal SIGKILL": False}
+        for reason in borrows:
             client.register("web", "1.0.0", ADDRESS, instance_id="pr")
             self.check(cache, ["pr"])
             client.deregister("web", "pr", reason=reason)
-            self.check(cache, ids)
+            self.check(cache, ["s"] if borrows[reason] else [])
         self.registry.state.advance(3_600)
         self.check(cache, ["s"])
 

@@ -13,14 +13,14 @@ export interface AgentAndMember {
   stop(): Promise<void>;
 }
 
-export async function startAgentAndMember(): Promise<AgentAndMember> {
+export async function startAgentAndMember(agentVariables: Record<string, string> = {}): Promise<AgentAndMember> {
   const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
   const [http] = await freePorts(1);
   const settings = { node_name: 'host-1', advertise_addr: '127.0.0.1', ports: { http, dns: -1 } };
   writeFileSync(join(cluster.directory, 'agent.json'), JSON.stringify(settings));
   const [member, agent] = [cluster.url(0), `http://127.0.0.1:${http}`];
   const args = [fastProgram(), 'agent', '--config-file', 'agent.json', '--data-dir', 'agent'];
-  const env = { MANIFEST_URL: member };
+  const env = { MANIFEST_URL: member, ...agentVariables };
   const child: ChildProcess = spawn(process.execPath, args, { cwd: cluster.directory, env, stdio: 'ignore' });
   const stop = () => end(child).then(() => cluster.stop());
   try {

@@ -8,6 +8,7 @@ from . import arguments
 from .causes import Expectation
 from .drain_records import NodeMaintenance, RestartRun
 from .member import Request
+from .own_environment import OwnEnvironment
 from .records import Maintenance
 from .registry_calls import RegistryCalls
 
@@ -16,7 +17,7 @@ class DrainCalls:
     """A part of ``ManifestClient``."""
 
     _calls: RegistryCalls
-    _environment: Optional[str]
+    _own: OwnEnvironment
 
     def set_maintenance(
         self,
@@ -104,7 +105,7 @@ class DrainCalls:
             UnavailableError: no member could be reached.
         """
         path = f"/v1/expectations/{arguments.service_name(name)}"
-        place = (self._environment or "production") if environment is None else environment
+        place = (self._own.name or "production") if environment is None else environment
         body = arguments.json_body({"count": arguments.whole_number(count, "count", 0), "environment": place})
         return cast(Expectation, self._calls.call(Request("PUT", path, body=body, returns=("count", "serving"))).content)
 

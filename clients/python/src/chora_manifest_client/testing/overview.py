@@ -27,14 +27,18 @@ def problems_of(by_name: Mapping[str, Sequence[Record]], dependents: Mapping[str
 
 
 def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) -> Record:
-    """A real registry also gives a verdict, the start of the problem, its history, and the numbers of each environment."""
+    """A real registry also gives the start of the problem, its history, and a verdict and numbers for each environment."""
     affected = [record["id"] for record in records if record["status"] == "unhealthy"]
     is_down = len(affected) == len(records)
     unserved = None if is_down else _unserved_anywhere(records)
     is_served = not unserved and any(_state_of(record) in ("up", "presumed") for record in records)
     kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else None if is_served else "unserved"
+    verdict = {
+        "state": "degraded" if kind == "unhealthy" else kind, "needs_attention": True,
+        "serving": sum(_state_of(record) in ("up", "presumed") for record in records), "failed": len(affected),
+    }  # fmt: skip
     return {
-        "service": name, "kind": kind, "instances": len(records),
+        "service": name, "kind": kind, "verdict": verdict, "instances": len(records),
         "instances_up": sum(record["status"] == "up" for record in records), "instances_expired": 0,
         "environments": [], "affected": affected[:10], "affected_total": len(affected), "since": None, "removal_at": None,
         "dependents": dependents[:10], "dependents_total": len(dependents), "last_seen": None, "up_history": [],

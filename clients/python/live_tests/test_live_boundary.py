@@ -1,0 +1,77 @@
+"""The boundary between environments at a real member, and through a host agent in the preview ``ann-on-staging``."""
+
+import os
+import unittest
+from contextlib import ExitStack
+from typing import Any, Callable, List, Optional
+
+from live import await_that, await_watches, urls
+
+from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord
+from chora_manifest_client.by_name.called_services import CalledServices
+
+PREVIEW = "ann-on-staging"
+
+
+class LiveBoundary(unittest.TestCase):
+    def setUp(self) -> None:
+        self.stack = ExitStack()
+        self.addCleanup(self.stack.close)
+        self.writer = self.connect()
+
+    def connect(self, url: Optional[str] = None) -> ManifestClient:
+        return self.stack.enter_context(ManifestClient(url or urls(), timeout=30, discover=False))
+
+    def put(self, name: str, environment: str, **metadata: Any) -> None:
+        metadata["environment"] = environment
+        self.writer.register(name, "1.0.0", {"REST": "http://127.0.0.1:9"}, metadata, instance_id=environment, permanent=True)
+
+    def watch(self, client: ManifestClient, name: str, **filters: Any) -> Callable[[List[str]], None]:
+        """Returns a check that the client gets these ids, and that its cache gets them from the watch alone."""
+        cache = self.stack.enter_context(CachedRegistry(client))
+        cache.get_instances(name, **filters)
+        await_watches(cache)
+        [view] = cache._views.values()
+
+        def check(ids: List[str]) -> None:
+            self.assertEqual([each["id"] for each in client.get_instances(name, **filters)], ids)
+            await_that(lambda: [each["id"] for each in view.get(name, "plain")] == ids, f"the cache has {ids}")
+
+        return check
+
+    def test_a_cache_follows_the_claim_of_production_without_an_event(self) -> None:
+        self.put("live-kept", "staging", tags=["canary"])
+        check = self.watch(self.connect(), "live-kept", tag="canary")
+        check(["staging"])
+        self.put("live-kept", "production")
+        check([])
+        self.writer.deregister("live-kept", "production")
+        check([])
+        self.assertRaisesRegex(ManifestError, "in staging, but production claims it", self.writer.get_service, "live-kept")
+        self.writer.expect("live-kept", 0)
+        check(["staging"])
+
+    def test_a_client_without_a_setting_is_in_the_environment_of_its_agent(self) -> None:
+        name, client = "live-hosted", self.connect(os.environ["MANIFEST_TEST_AGENT"])
+        choices: List[Callable[[], ServiceRecord]] = [
+            lambda: client.get_service(name),
+            lambda: client.resolve([name])[name],
+            lambda: client.wait_for([name], 2)[name],
+            lambda: CachedRegistry(client, watch=False).get_service(name),
+            lambda: CalledServices(CachedRegistry(client, watch=False), "REST", None, None)
+            .begin("http", name, "/", "", "GET", {})
+            .target.record,
+        ]
+        self.put(name, "production")
+        check = self.watch(client, name)
+        check([])
+        for choose in choices:
+            self.assertRaisesRegex(ManifestError, f"in production, but a caller in {PREVIEW} does not reach", choose)
+        for environment in ("staging", PREVIEW):
+            self.put(name, environment)
+            check([environment])
+            self.assertEqual({choose()["id"] for choose in choices}, {environment})
+        self.writer.deregister(name, PREVIEW, reason="exit code 1")
+        check([])
+        self.writer.expect(name, 0, environment=PREVIEW)
+        check(["staging"])
