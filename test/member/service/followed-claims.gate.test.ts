@@ -134,6 +134,17 @@ test.each(scopes)('a view of %j is not woken by a claim that it cannot see, or w
   for (const view of views) expect(await view()).toEqual([]);
 });
 
+test('the crash of a preview names its claim to a view in which only shared instances remain', async () => {
+  const member = new Watched();
+  Object.assign(member.context.settings, { defaultEnvironment: 'staging' });
+  member.stop('web/test');
+  member.start('web/shared');
+  member.start('web/own', { environment: preview });
+  const view = await member.open({ visibility: { named: [preview] } });
+  member.crash('web/own');
+  expect(await view()).toEqual([`deregistered own ${preview}`]);
+});
+
 test('a change of status that changes the claims comes as a record, and not in a group', async () => {
   const member = new Watched();
   for (const id of 'ab') member.start(`web/${id}`);
