@@ -1,6 +1,6 @@
 import { EventHistory } from '../../../src/projections/history/event-history.ts';
 import { PastChanges } from '../../../src/projections/history/past-changes.ts';
-import { Rosters } from '../../../src/projections/roster/rosters.ts';
+import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { searching } from '../../../src/projections/views/search.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
@@ -428,7 +428,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     return this.#answer(
       inOneGo(
         makingOverview(catalog, moment, new EventHistory({ revision: 0, wallMs: startMs }, 1, 1), {
-          rosters: new Rosters(() => []),
+          rosters: emptyState().rosters,
         }),
       ).value,
       options,
