@@ -52,6 +52,16 @@ test("each read for a caller names the host's environment, and the agent's own r
   expect(scripted.requests.map(({ headers }) => headers[header])).toEqual([...Array(4).fill('staging'), undefined]);
 });
 
+test.each([
+  [undefined, undefined],
+  ['production', undefined],
+  ['staging', 'staging'],
+])('a host in %s tells the clients that discover members the environment %s', async (own, expected) => {
+  const { send } = await startIn(own);
+  const { agent_environment, members } = JSON.parse((await send('/v1/cluster')).text);
+  expect([agent_environment, members.length]).toEqual([expected, 1]);
+});
+
 const json = (method: string, body: object, prefix = '') => ({
   method,
   headers: { 'content-type': 'application/json' },

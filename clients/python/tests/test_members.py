@@ -247,6 +247,13 @@ class Choice(unittest.TestCase):
         self.time.run_background()
         self.assertEqual(self.order(members), [A])
 
+    def test_discovers_no_members_behind_a_host_agent_with_an_environment(self) -> None:
+        self.cluster.statuses[A] = {**self.cluster.status("node-0"), "agent_environment": "staging"}
+        members = self.members(A, discover=True)
+        members.discover(members.choose())
+        self.time.run_background()
+        self.assertEqual(self.order(members), [A])
+
     def test_never_replaces_https_by_http(self) -> None:
         secure = "https://a:1"
         self.cluster.statuses[secure] = self.cluster.status("node-0")

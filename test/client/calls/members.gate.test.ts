@@ -22,6 +22,7 @@ class StatusOnly {
   isHealthy = true;
   identity = cluster.cluster_identity;
   listed = cluster.members;
+  ofAgent = {};
   nowMs = 0;
   readonly members: Members;
 
@@ -31,7 +32,13 @@ class StatusOnly {
         this.tokens.push([address, authToken]);
         if (this.failure) throw this.failure;
         if (!this.listed.some(({ rest_address }) => rest_address === address)) throw new Error('Nobody is there.');
-        return { ...cluster, cluster_identity: this.identity, node: address.slice(0, 1), members: this.listed };
+        return {
+          ...cluster,
+          ...this.ofAgent,
+          cluster_identity: this.identity,
+          node: address.slice(0, 1),
+          members: this.listed,
+        };
       },
       health: async () => ({ status: this.isHealthy ? 'healthy' : 'unhealthy' }),
       close: () => {},
@@ -135,6 +142,16 @@ describe('the members that a client knows', () => {
       expect(restTransport.isAsSafe(given, 'Https://b')).toBe(true);
     }
     expect(restTransport.isAsSafe('http://a', 'http://b')).toBe(true);
+  });
+
+  test('are only the given ones from when a host agent names its environment', async () => {
+    const registry = new StatusOnly('a');
+    await registry.members.discover(registry.members.choose());
+    expect(registry.members.count).toBe(2);
+    registry.ofAgent = { agent_environment: 'staging' };
+    registry.nowMs += 60_000;
+    await registry.members.discover(registry.members.choose());
+    expect(registry.members.all.map(({ address }) => address)).toEqual(['a']);
   });
 
   test('are not discovered at localhost if the given one is elsewhere, and a warning names the fix once', async () => {

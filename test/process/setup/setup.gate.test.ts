@@ -239,6 +239,14 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
       expect(out, err).toMatch(/^setpriv .*MANIFEST_AGENT_NODE=db-env/);
     });
 
+    test('stores the environment of its command, and refuses a mistyped one', async () => {
+      const host = newHost(19);
+      await fails(host, `MANIFEST_ENVIRONMENT=stagign ${enrol}`, 'You may mean "staging"');
+      const { out } = await succeeds(host, `MANIFEST_ENVIRONMENT=staging ${enrol}`);
+      expect(out).toContain('MANIFEST_ENVIRONMENT=staging');
+      expect(host.read('etc/manifest-agent/agent.env')).toContain('\nMANIFEST_ENVIRONMENT=staging\n');
+    });
+
     test('refuses the token of another name, and renames the host once the old node is removed', async () => {
       const host = newHost(11);
       await succeeds(host, enrol);
