@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { HostEnvironment, LookupEnvironment } from '../../../src/agent/host-environment.ts';
 import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
@@ -112,4 +112,19 @@ test("after a loss of data, production's return does not end the remembered answ
   expect(await seenBy(agent)).toBe('2');
   await empty.register('web', 'web-3', '10.0.0.3:80', labelled('staging'));
   expect(await seenBy(agent)).toBe('3');
+});
+
+test("the end of a preview's claim ends a blocking query, and changes the remembered answer", async () => {
+  const agent = await startWithBoth(preview);
+  const { real, relay, time, send, path } = agent;
+  await real.register('web', 'web-3', '10.0.0.3:80', { ...mortal, ...labelled(preview) });
+  await agent.cutUntilExpiry(0);
+  const { headers, text } = await send(passing);
+  expect(text).toBe('[]');
+  const watching = send(`${passing}&index=${headers['x-consul-index']}`);
+  await vi.waitFor(() => expect(relay.requests.at(-1)?.url).toContain('index='));
+  await real.member.registry.expect({ name: 'web', count: 0, environment: preview });
+  expect(digitsIn((await watching).text)).toBe('2');
+  path.isCut = true;
+  expect(digitsIn((await time.until(send(passing))).text)).toBe('2');
 });
