@@ -1,9 +1,8 @@
 import { onTestFinished } from 'vitest';
-import type { CallSettings } from '../../src/client/calls/attempts.ts';
 import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
-import type { ManifestClient } from '../../src/client/manifest-client.ts';
+import type { ClientSettings, ManifestClient } from '../../src/client/manifest-client.ts';
 import type { CallOptions } from '../../src/shared/model/service.ts';
 import { PausableProxy } from '../consensus/transport/tcp.ts';
 import { FakeRegistry } from '../server/api/fake-registry.ts';
@@ -79,7 +78,10 @@ export async function member(fake = new FakeRegistry(), settings: TestServerSett
 let draws = 0;
 
 /** Asks the members in the order in which they are given. */
-export function clientOf(members: readonly Pick<TestMember, 'address'>[], settings: CallSettings = {}): ManifestClient {
+export function clientOf(
+  members: readonly Pick<TestMember, 'address'>[],
+  settings: ClientSettings = {},
+): ManifestClient {
   const addresses = members.map(({ address }) => address);
   const facilities = { ...systemFacilities, random: () => 0.999 + ++draws * 1e-9 };
   const all = { timeoutMs: 10_000, discover: false, environment: facilities, ...settings };

@@ -186,13 +186,13 @@ test('a leader whose work fails steps down with a warning', async () => {
   expect(warning).toHaveBeenCalledWith(expect.stringContaining('no database'), 'ManifestHookWarning');
 });
 
-test('a view asks for the environment if a service elects several leaders', async () => {
+test('a view asks for the environment if it reaches several elections of a service', async () => {
   const [{ client }, name] = [await programAt(registry, 'REST'), newName()];
-  for (const environment of ['staging', 'production'] as const) {
+  for (const environment of ['staging', 'development'] as const) {
     await client.register({ ...bodyOf(name, environment), metadata: { environment } });
   }
   using view = await client.follow({ services: [name] }).ready();
-  expect([view.leader(name, 'staging')?.id, view.leader(name, 'development')]).toEqual(['staging', null]);
+  expect([view.leader(name, 'staging')?.id, view.leader(name, 'production')]).toEqual(['staging', null]);
   expect(() => view.leader(name)).toThrow('Pass the environment');
 });
 

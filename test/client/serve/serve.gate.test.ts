@@ -82,15 +82,25 @@ test('a Fastify application gets the environment and the zone, and its hooks run
   expect(closed).toEqual(['app', 'database']);
 });
 
-test('the other registrations get no environment, and warn once', async () => {
-  vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
-  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  const [client, shared] = [newClient(), { name: 'shared', version: '1.0.0', interfaces: { CLI: 'shared' } }];
-  await client.register(shared);
-  await client.keepRegistered(shared);
-  expect((await client.getService('shared')).metadata.environment).toBeUndefined();
-  expect(warnings.mock.calls).toEqual([[expect.stringContaining('has no environment'), expect.any(String)]]);
-});
+test.each([
+  ['staging', 'staging', []],
+  ['production', undefined, []],
+  ['', undefined, [[expect.stringContaining('MANIFEST_ENVIRONMENT is empty'), expect.any(String)]]],
+])(
+  'with the variable set to %j, the other registrations get the environment %s',
+  async (variable, environment, logged) => {
+    vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
+    const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const [client, other] = [newClient(), { name: `other${variable}`, version: '1.0.0', interfaces: { CLI: 'other' } }];
+    await client.register(other);
+    await client.keepRegistered(other);
+    expect((await client.getInstances(other.name)).map(({ metadata }) => metadata.environment)).toEqual([
+      environment,
+      environment,
+    ]);
+    expect(warnings.mock.calls).toEqual(logged);
+  },
+);
 
 test.each([
   ['127.0.0.2', 'billing.test', '127.0.0.2'],

@@ -37,6 +37,15 @@ test('copies the state of each instance, but neither the members nor the copies 
   expect([source.position, source.omitted]).toEqual([region.revision, undefined]);
 });
 
+test('copies the environment and the mark for sharing, but not what the peer says about its own callers', async () => {
+  const { region, copies, follow } = world();
+  const metadata = { environment: 'production', manifest_shared: true } as const;
+  region.put('a', { metadata, claims: ['production', 'staging'], shared_with: 'all', caller: 'staging' });
+  await follow();
+  expect(copies.get('us-a')?.metadata).toEqual(metadata);
+  for (const field of ['claims', 'shared_with', 'caller']) expect(copies.get('us-a')).not.toHaveProperty(field);
+});
+
 test('sends one change at once, without touching the other copies', async () => {
   const { region, changes, follow } = world(...Array.from({ length: 600 }, (_, at) => `i${at}`));
   await follow();

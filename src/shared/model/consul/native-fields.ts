@@ -7,6 +7,7 @@ import { endpointText } from '../../replicated/endpoints.ts';
 import type { Metadata } from '../../replicated/records.ts';
 import { checkInterface } from '../../replicated/validation/interfaces.ts';
 import { isTag, metadata as metadataSchema } from '../../replicated/validation/registration-schemas.ts';
+import { sharedKey } from '../selector/reach.ts';
 import { maxIndexedValues } from '../validation/instance-requests.ts';
 import { nativeName } from './native-names.ts';
 
@@ -65,8 +66,8 @@ export function metadataOf({ meta, tags }: Pick<ShownService, 'meta' | 'tags'>):
     key === 'environment' ? environment !== undefined : metadataSchema.safeParse({ [key]: value }).success,
   );
   const valid = nativeTagsOf(tags);
-  // These keys decide who may change the instance and when, so they are kept however large the rest of `Meta` is.
-  const guards = entries.filter(([key]) => key === 'environment' || key === 'min_up');
+  // These keys decide who may call or change the instance, so they are kept however large the rest of `Meta` is.
+  const guards = entries.filter(([key]) => key === 'environment' || key === 'min_up' || key === sharedKey);
   const dependencies = dependenciesIn(meta.dependencies ?? '');
   const needs = dependencies.length > 0 ? [['dependencies', dependencies] as const] : [];
   return {
