@@ -12,7 +12,8 @@ export async function transpiledWriter(directory: string): Promise<string> {
       .map((name) => join(folder, name)),
   );
   const writer = 'test/consensus/storage/crash-writer.ts';
-  for (const source of [...modules, 'src/shared/base/own-memory.ts', 'test/consensus/storage/samples.ts', writer]) {
+  const shared = ['src/shared/base/own-memory.ts', 'src/shared/base/runtime/sync-directory.ts'];
+  for (const source of [...modules, ...shared, 'test/consensus/storage/samples.ts', writer]) {
     const { code } = await transformWithOxc(readFileSync(join(project, source), 'utf8'), source, {
       target: 'es2023',
       typescript: { rewriteImportExtensions: 'rewrite' },
