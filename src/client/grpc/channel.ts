@@ -18,7 +18,6 @@ import {
 } from '../../shared/grpc-messages/protocol.ts';
 import { sourcesServiceName } from '../../shared/grpc-messages/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../shared/grpc-messages/watch-messages.ts';
-import { environmentHeader } from '../../shared/listeners/agent-protocol.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -202,7 +201,7 @@ function metadataOf({ requestId, idempotencyKey, authToken, source, visibility }
   if (requestId !== undefined) metadata.set('x-request-id', requestId);
   if (idempotencyKey !== undefined) metadata.set('idempotency-key', idempotencyKey);
   if (source) metadata.set('x-forwarded-for', `${source.isProxy ? 'unknown, ' : ''}${source.address}`);
-  if (visibility?.ofAgent) metadata.set(environmentHeader, visibility.ofAgent);
+  if (visibility?.ofAgent) metadata.set('x-manifest-environment', visibility.ofAgent);
   if (authToken !== undefined) metadata.set('authorization', `Bearer ${authToken}`);
   return metadata;
 }

@@ -5,6 +5,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { TestRegions } from '../../../../src/testing/test-regions.ts';
 import { call } from '../../../harness/rest.ts';
+import { destroySession } from '../../http2/destroy-session.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';
 import { decode, queryOf, startMember } from '../dns/dns-member.ts';
 import { connectAgent } from '../mcp/agent.ts';
@@ -70,7 +71,7 @@ async function expectEverywhere(service: string, headers: Headers, numbers: read
   for (const name of [`${service}.service.manifest`, `${service}.query.manifest`])
     for (const type of ['A', 'SRV']) expect(await askDns(apis.url, name, headers, type), name).toEqual(numbers);
   const session = connect(`http://${apis.grpcAddress}`);
-  onTestFinished(() => void session.destroy());
+  onTestFinished(() => destroySession(session));
   const { resources } = await new RawXdsStream(session, {}, headers).ask('assignment', [service]).next();
   expect(numbersIn(resources), 'xDS').toEqual(numbers);
   const { ask } = await connectAgent(`${apis.gateway}/mcp`, undefined, headers);

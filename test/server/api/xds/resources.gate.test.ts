@@ -27,25 +27,25 @@ test('labels select versions, tags, environments and the leader, in any order', 
   await add('billing', 3, { metadata: { tags: ['production', 'eu'] } });
   await add('billing', 4, { candidate: true, metadata: { environment: 'staging' } });
   const expected = {
-    billing: [[1, 2, 3, 4]],
-    Billing: [[1, 2, 3, 4]],
-    'v2.billing': [[1, 2]],
+    billing: [[1, 3]],
+    Billing: [[1, 3]],
+    'v2.billing': [[1]],
     'v2-1.billing': [[1]],
     'eu.billing': [[1, 3]],
     'production.billing': [[1, 3]],
     'staging.v2.billing': [[2]],
     'v2.staging.billing': [[2]],
     // Each environment has a leader of its own.
-    'leader.billing': [[1, 2]],
+    'leader.billing': [[1]],
     'staging.leader.billing': [[2]],
     nobody: [],
   };
   const stream = xds.open().ask('assignment', Object.keys(expected));
   expect(await stream.nextPorts()).toEqual(expected);
-  stream.ask('assignment', ['leader.billing']).ask('listener', ['billing']);
+  stream.ask('assignment', ['staging.leader.billing']).ask('listener', ['billing']);
   await stream.next();
   await running.member.registry.deregister({ name: 'billing', id: 'at-2' });
-  await expect.poll(() => stream.nextPorts()).toEqual({ 'leader.billing': [[1, 4]] });
+  await expect.poll(() => stream.nextPorts()).toEqual({ 'staging.leader.billing': [[4]] });
 });
 
 test("a service from Consul's API has the name and the tags that it has there", async () => {

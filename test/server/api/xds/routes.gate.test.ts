@@ -61,8 +61,9 @@ test('an instance without a gRPC endpoint, or outside the name, neither imposes 
     'staging.billing': route(null, null),
   });
   await add(2, { environment: 'staging', tags: ['production'], grpc_timeout_ms: 1 });
-  expect(await routesOf('billing', 'production.billing')).toMatchObject({
-    billing: route(null, null),
+  expect(await routesOf('billing', 'production.billing', 'staging.billing')).toMatchObject({
+    billing: route(2, null),
+    'staging.billing': route(null, 1),
     'production.billing': route(2, null),
   });
 });
