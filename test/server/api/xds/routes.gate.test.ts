@@ -63,7 +63,7 @@ test('an instance without a gRPC endpoint, or outside the name, neither imposes 
   await add(2, { environment: 'staging', tags: ['production'], grpc_timeout_ms: 1 });
   expect(await routesOf('billing', 'production.billing', 'staging.billing')).toMatchObject({
     billing: route(2, null),
-    'staging.billing': route(null, 1),
+    'staging.billing': route(null, [0, 1_000_000]),
     'production.billing': route(2, null),
   });
 });
