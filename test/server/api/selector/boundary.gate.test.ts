@@ -26,6 +26,9 @@ const fleet: readonly (readonly [number, string, string | undefined, object?])[]
   [6, 'mail', 'production', { manifest_shared: true }],
   [7, 'mail', 'production'],
   [8, 'tool', 'staging'],
+  [9, 'vault', 'production'],
+  [10, 'vault', 'staging'],
+  [11, 'vault', preview],
 ];
 
 const instanceOf = ([number, name, environment, more]: (typeof fleet)[number]) => ({
@@ -113,10 +116,9 @@ test('the header does not widen what a token may read, and a refusal names nothi
   const limited = bearer(await apis.secured.create('reader', { read_services: ['*'], environments: ['staging'] }));
   for (const url of [apis.url, apis.gateway]) {
     for (const environment of ['all', 'production', preview]) {
-      const { body } = await get(url, 'services/web/instances', { ...limited, ...on(environment) });
-      // Every token may read the instances without an environment.
-      expect(numbersIn(body)).toEqual([2, 3]);
-      expect(body.flatMap(({ claims = [] }: InstanceRecord) => claims)).toEqual(['staging']);
+      const { body } = await get(url, 'services/vault/instances', { ...limited, ...on(environment) });
+      expect(numbersIn(body)).toEqual([10]);
+      expect(body.flatMap(({ claims = [] }: InstanceRecord) => claims)).toEqual([]);
     }
     const { body } = await get(url, 'services/db', { ...limited, ...on('staging') });
     expect(body.message).toBe("No instance of service 'db' is registered.");
