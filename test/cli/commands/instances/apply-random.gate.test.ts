@@ -21,7 +21,7 @@ let client: ManifestClient;
 
 beforeAll(async () => {
   registry = await startTestRegistry();
-  client = new ManifestClient(registry.url);
+  client = new ManifestClient(registry.url, { environment: '' });
 });
 
 afterAll(async () => {
