@@ -1,0 +1,173 @@
+/**
+ * For generated fleets, all interfaces give one caller the instances that `model.ts` names. This command tries other seeds:
+ * `TEST_LONG=true BOUNDARY_SEED=100 npx vitest run test/boundary`.
+ */
+
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { pipeline } from 'node:stream';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { useIdleClock } from '../client/idle-clock.ts';
+import { patienceMs } from '../harness/wait-for.ts';
+import { isLongRun } from '../long-run.ts';
+import { numbersIn } from '../server/api/selector/ways.ts';
+import { SimulatedRandom } from '../simulation/random.ts';
+import { History, preview } from './history.ts';
+import { type Caller, chosenAmong, type Instance } from './model.ts';
+import { openReaders, type Reader, rememberedAt, startAgent, startPythonCallers } from './readers.ts';
+import { startSite } from './site.ts';
+
+const environments = ['production', 'staging', 'development', 'staging-qa', preview];
+
+const onHosts: readonly Caller[] = [
+  {},
+  ...environments.map((host) => ({ host })),
+  { host: 'development', named: 'staging' },
+];
+
+const callers: readonly Caller[] = [
+  ...onHosts,
+  ...['production', 'staging', preview].map((setting) => ({ setting })),
+  { setting: 'development', host: 'staging' },
+  { token: 'staging' },
+  { token: 'staging', host: 'development' },
+  { token: preview },
+  { token: preview, host: 'production' },
+];
+
+const firstSeed = Number(process.env.BOUNDARY_SEED ?? 1);
+const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => firstSeed + at);
+
+/** Each of these claims has hidden the instances of another environment in some step, without an instance of its own. */
+const decidingClaims = new Set<string>();
+
+useIdleClock();
+
+async function expectResult(reader: Reader, caller: Caller, reached: readonly Instance[], history: History) {
+  const wanted = chosenAmong(reached, reader.choice);
+  const message = `${JSON.stringify(caller)} asks ${reader.title}, after:\n${history.titles.join('\n')}\n`;
+  const expected = reader.returnsOne && wanted.length > 0 ? [expect.toBeOneOf(wanted)] : wanted;
+  const check = async () => expect(numbersIn(await reader.read()), message).toEqual(expected);
+  await (reader.isFollowing ? vi.waitFor(check, { timeout: patienceMs, interval: 10 }) : check());
+}
+
+test.each(seeds)(
+  'all interfaces give each caller the instances of the model, under seed %i',
+  { timeout: 600_000 },
+  async (seed) => {
+    const site = await startSite();
+    const history = new History(site, new SimulatedRandom(`boundary ${seed}`));
+    const { model } = history;
+    const askPython = startPythonCallers();
+    const groups = [];
+    for (const caller of callers)
+      groups.push({ caller, readers: await openReaders(site, caller, askPython), before: [] as Instance[] });
+
+    for (let count = 1; count <= 60; count++) {
+      if (count % 25 === 0) {
+        await history.restartRegistry();
+        for (const reader of groups.flatMap(({ readers }) => readers)) await vi.waitFor(reader.read, patienceMs);
+      } else await history.step();
+      for (const claimant of model.decidingClaims) decidingClaims.add(claimant);
+      for (const group of groups) {
+        const { caller, readers, before } = group;
+        const reached = model.reachedBy(caller);
+        await Promise.all(readers.map((reader) => expectResult(reader, caller, reached, history)));
+        // A reader must not cross the boundary between two results either.
+        const allowed = chosenAmong([...before, ...reached], 'all');
+        for (const { title, shown = [] } of readers) {
+          const crossed = numbersIn(shown.splice(0)).filter((number) => !allowed.includes(number));
+          expect(crossed, `${JSON.stringify(caller)} has seen in ${title}:\n${history.titles.join('\n')}\n`).toEqual(
+            [],
+          );
+        }
+        group.before = reached;
+      }
+    }
+  },
+);
+
+/** Starts a path to a port, which the test can cut. */
+async function startPath(port: number) {
+  const [sockets, state] = [new Set<Socket>(), { isCut: false }];
+  const server = createServer((socket) => {
+    if (state.isCut) return void socket.destroy();
+    sockets.add(socket);
+    pipeline(socket, connect(port, '127.0.0.1'), socket, () => sockets.delete(socket));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const cut = (isCut: boolean) => {
+    state.isCut = isCut;
+    for (const socket of sockets) socket.destroy();
+  };
+  onTestFinished(() => {
+    cut(true);
+    server.close();
+  });
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, cut };
+}
+
+test.each(seeds)(
+  'an agent that is cut off keeps the instances of its host, under seed %i',
+  { timeout: 600_000 },
+  async (seed) => {
+    const site = await startSite();
+    const history = new History(site, new SimulatedRandom(`agents ${seed}`));
+    const { model } = history;
+    const path = await startPath(site.restPort);
+    const steps = async (count: number) => {
+      for (let made = 0; made < count; made++) await history.step();
+    };
+    for (let round = 0; round < (isLongRun ? 6 : 2); round++) {
+      await steps(8);
+      const hosts = await Promise.all(
+        onHosts.map(async (caller) => ({
+          caller,
+          agent: await startAgent(path.url, caller),
+          reached: structuredClone(model.reachedBy(caller)),
+        })),
+      );
+      const expectRemembered = () =>
+        Promise.all(
+          hosts.flatMap(({ caller, agent, reached }) =>
+            rememberedAt(agent, caller).map((reader) => expectResult(reader, caller, reached, history)),
+          ),
+        );
+      await expectRemembered();
+      history.titles.push('the agents are cut off');
+      path.cut(true);
+      await steps(4);
+      await expectRemembered();
+
+      history.titles.push('the agents restart');
+      for (const host of hosts) {
+        await host.agent.stop();
+        host.agent = await startAgent(path.url, host.caller, host.agent.dataDirectory);
+      }
+      await expectRemembered();
+
+      // After a cut, an agent may keep an instance that has fallen silent, but it gains none from another environment.
+      history.titles.push('the cut ends');
+      path.cut(false);
+      for (const { caller, agent, reached } of hosts) {
+        const now = model.reachedBy(caller);
+        for (const { title, read, choice } of rememberedAt(agent, caller)) {
+          const message = `${JSON.stringify(caller)} asks ${title}, after:\n${history.titles.join('\n')}\n`;
+          const check = async () => {
+            const found = numbersIn(await read());
+            expect(chosenAmong([...reached, ...now], 'all'), message).toEqual(expect.arrayContaining(found));
+            return found;
+          };
+          await check();
+          const wanted = expect.arrayContaining(chosenAmong(now, choice === 'all' ? choice : 'serving'));
+          await expect.poll(check, { message, timeout: patienceMs }).toEqual(wanted);
+        }
+        await agent.stop();
+      }
+    }
+  },
+);
+
+test('the generated fleets have had outages of production and of a preview', () => {
+  expect([...decidingClaims].sort()).toEqual([preview, 'production']);
+});
