@@ -62,9 +62,10 @@ test('the registration and doctor warn of the same misleading tags, and of no ot
 });
 
 test.each([
-  ['staging', undefined, true],
+  ['', undefined, true],
+  ['', 'staging', false],
   ['staging', 'staging', false],
-  ['', undefined, false],
+  ['production', undefined, false],
 ])(
   'with MANIFEST_ENVIRONMENT=%s, register and apply warn of an instance in %s: %s',
   async (variable, environment, warns) => {
@@ -84,7 +85,7 @@ test.each([
       // `run` restores the variables.
       vi.stubEnv('MANIFEST_ENVIRONMENT', variable);
       const { code, err } = await run([...command, '--url', running.url]);
-      expect([code, err.includes('Commands ignore MANIFEST_ENVIRONMENT')], err).toEqual([0, warns]);
+      expect([code, err.includes('MANIFEST_ENVIRONMENT')], err).toEqual([0, warns]);
     }
   },
 );

@@ -151,6 +151,13 @@ test("staging cannot end the drain of production's instance while that is not li
   expect((await commandIn('staging', 'drain away/a --undo')).err).toContain('away/a is in production');
 });
 
+test("the drain of production's last instance does not claim that callers move to staging", async () => {
+  await add('last', 'live', 'production');
+  await add('last', 'test', 'staging');
+  const { err } = await commandIn(undefined, 'drain last/live');
+  expect(err).toContain('warning: no other instance of last is up in production, so clients still use this one\n');
+});
+
 test('drain --node refuses a node with an instance of another environment, but not one with a preview', async () => {
   const host = (Name: string, manifest_environment: string) =>
     succeed(apis.url, undefined, hosting('mixed', { Name, Port: 80, Meta: { manifest_environment } }));
