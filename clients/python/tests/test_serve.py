@@ -140,9 +140,6 @@ class Serve(unittest.TestCase):
             listener.bind(("127.0.0.1", 0))
             asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), 30))
 
-    def test_other_registrations_get_no_environment_and_warn_once(self) -> None:
-        with self.assertLogs("chora_manifest_client", "WARNING") as logs:
-            for _ in range(2):
-                self.client.register("shared-by-all", "1.0.0", {"CLI": "shared"})
-        self.assertEqual(["has no environment" in line for line in logs.output], [True])
-        self.assertNotIn("environment", self.client.get_service("shared-by-all")["metadata"])
+    def test_other_registrations_get_the_environment_too(self) -> None:
+        self.client.register("job", "1.0.0", {"CLI": "job"})
+        self.assertEqual(self.client.get_service("job")["metadata"], {"environment": "staging"})
