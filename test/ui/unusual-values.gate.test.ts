@@ -107,11 +107,11 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     expect(new URL(headers.get('location') ?? '', typed).href).toBe(`${registry.url}/ui/#/${path}`);
   });
 
-  it('explains that the programs of a service with several environments use all of them', async () => {
+  it('explains which environment the programs of a service with several environments use', async () => {
     await using registry = await startWith(instancesOf('mail', 2, { metadata: { environment: 'production' } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await page.locator('.commands').getByText('These programs use instances of all environments.').waitFor();
+    await page.locator('.commands').getByText('without one it prefers production.').waitFor();
   });
 
   it('names filters in the URL of pages that have none', async () => {

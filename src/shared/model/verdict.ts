@@ -262,7 +262,8 @@ export function verdictIn(verdict: Verdict, environment: string | undefined): Ve
   if (found) return found;
   // Outside the previews, a service that runs only in them has the verdict of one that has never run.
   const runsOnlyInPreviews = !isPreview(environment) && verdictsOutsidePreviews(verdict).length === 0;
-  return runsOnlyInPreviews ? notRunning : { ...notRunning, environment: environment as Environment };
+  const runsNowhere = verdict.state === 'stopped' && !verdict.environment && !verdict.others;
+  return runsOnlyInPreviews || runsNowhere ? notRunning : { ...notRunning, environment: environment as Environment };
 }
 
 const bestOf = (reached: readonly EnvironmentVerdict[]) =>

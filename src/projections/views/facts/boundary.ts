@@ -16,9 +16,7 @@ export function* describingBoundary(
   const tallies = yield* tallying(facts.catalog.service(service));
   if (reachedTallies(tallies, reachFor(facts, service, caller), facts.sharing).length > 0) return undefined;
   const claims = claimsFor(facts, service, caller);
-  // A lookup does not see the further environments of others, so they are named only if nothing else has the service.
-  const all = [...tallies.keys()];
-  const seen = all.filter((each) => !isFurther(each) || each === baseOf(caller));
-  const environments = seen.length > 0 || caller === undefined ? seen : all;
+  // A lookup does not see the further environments of others.
+  const environments = [...tallies.keys()].filter((each) => !isFurther(each) || each === baseOf(caller));
   return boundaryText({ service, caller: caller ?? 'plain', environments, claims });
 }

@@ -219,7 +219,8 @@ function EnvironmentNote({ instances }: { readonly instances: readonly InstanceR
   if (environments.length < 2) return null;
   return (
     <p class="soft">
-      These programs use instances of all environments. To use one, filter the list of instances by environment.
+      A client calls its own environment, and without one it prefers production. To choose, set MANIFEST_ENVIRONMENT for
+      the client.
     </p>
   );
 }
