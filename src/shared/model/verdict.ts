@@ -260,10 +260,10 @@ export function verdictIn(verdict: Verdict, environment: string | undefined): Ve
   if (environment === undefined) return verdict;
   const found = bestOf(reachedVerdicts(verdict, environment as Environment));
   if (found) return found;
-  // Outside the previews, a service that runs only in them has the verdict of one that has never run.
-  const runsOnlyInPreviews = !isPreview(environment) && verdictsOutsidePreviews(verdict).length === 0;
-  const runsNowhere = verdict.state === 'stopped' && !verdict.environment && !verdict.others;
-  return runsOnlyInPreviews || runsNowhere ? notRunning : { ...notRunning, environment: environment as Environment };
+  // A service that runs only in previews has the verdict of one that has never run, which names no environment.
+  const isBlank = (each: EnvironmentVerdict) => each.state === 'stopped' && !each.environment && !each.vacancies;
+  const runsNowhere = verdictsOutsidePreviews(verdict).every(isBlank);
+  return runsNowhere ? notRunning : { ...notRunning, environment: environment as Environment };
 }
 
 const bestOf = (reached: readonly EnvironmentVerdict[]) =>

@@ -66,7 +66,10 @@ class Verdict(EnvironmentVerdict, total=False):
 
 
 class Judged(TypedDict, total=False):
-    """Copies from other regions have no verdict. The registry for tests gives one only to the problems of its overview."""
+    """Copies from other regions have no verdict.
+
+    The registry for tests gives one only to the problems of its overview.
+    """
 
     verdict: Verdict
 
