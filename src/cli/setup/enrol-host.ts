@@ -10,10 +10,11 @@ import { InstalledAgent } from './installed-agent.ts';
 import { commandLine, run, type Show } from './service.ts';
 
 /** Sets up the host agent. A running Consul is stopped last, when all that can be checked is right. @throws CommandError */
-export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<void> {
+export async function enrolHost(given: GivenInvitation, io: CommandIo, environmentOfShell?: string): Promise<void> {
   const show: Show = (line) => io.writeError(`${line}\n`);
   const agent = new InstalledAgent();
   const { service, url: earlierUrl } = agent;
+  agent.refuseEnvironmentOfShell(environmentOfShell);
   agent.prepare();
   const { node, services, report } = agent.dryRun();
   show(report);

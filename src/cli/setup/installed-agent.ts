@@ -8,6 +8,7 @@ import type { ManifestClient } from '../../client/manifest-client.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
+import { parseEnvironment } from '../../shared/replicated/environment-names.ts';
 import { askAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
@@ -30,8 +31,6 @@ export class InstalledAgent {
   /** The token waits here until the enrolment is stored, so that a repetition presents the same token. */
   readonly #pendingFile = join(this.directory, 'token.pending');
   readonly #hadData = entriesOf(this.dataDir).length > 0;
-  /** The first enrolment stores the environment of its command, and a later one keeps it. The dry run validates it. */
-  readonly #environment = (!this.isEnrolled && process.env.MANIFEST_ENVIRONMENT) || this.#stored.MANIFEST_ENVIRONMENT;
 
   /** @throws CommandError if the agent was configured in another way */
   constructor() {
@@ -87,6 +86,20 @@ export class InstalledAgent {
     ];
   }
 
+  /**
+   * The unit does not get the variables of the shell, so a host that was meant for staging would join production.
+   * @throws CommandError if only the shell of a new host names an environment outside production
+   */
+  refuseEnvironmentOfShell(ofShell: string | undefined): void {
+    if (!ofShell || parseEnvironment(ofShell) === 'production' || this.isEnrolled) return;
+    if (this.#variablesWith(this.#stored).MANIFEST_ENVIRONMENT) return;
+    throw new CommandError(
+      'the agent will not get MANIFEST_ENVIRONMENT from this shell, so the host would be in production',
+      exitCodes.failure,
+      `set the variable in ${this.#defaultsFile}, or unset it for a host in production, and repeat this command`,
+    );
+  }
+
   prepare(): void {
     makePublicDirectory(this.#configDir);
     this.service.makePrivateDirectory(this.dataDir);
@@ -100,10 +113,7 @@ export class InstalledAgent {
    */
   dryRun(): { readonly node: string; readonly services: readonly string[]; readonly report: string } {
     const { MANIFEST_AGENT_NODE: _enrolledName, ...stored } = this.#stored;
-    const variables = this.#variablesWith({
-      ...stored,
-      ...(this.#environment && { MANIFEST_ENVIRONMENT: this.#environment }),
-    });
+    const variables = this.#variablesWith(stored);
     const { ok, output } = this.service.run([...thisProgram, ...this.#argumentsFor(variables), '--dry-run'], variables);
     const node = /^node (\S+) at /.exec(output)?.[1];
     const canStart = ok || output.split('\n').includes(startsAnywayLine);
@@ -128,7 +138,6 @@ export class InstalledAgent {
       ...(ca ? [`MANIFEST_CA_FILE="${caFile}"`] : []),
       '# The token works only for this node, so the name must not follow a change of the host name.',
       `MANIFEST_AGENT_NODE=${node}`,
-      ...(this.#environment ? [`MANIFEST_ENVIRONMENT=${this.#environment}`] : []),
       `SETUP_OPTIONS="--token-file ${this.#tokenFile}"`,
     ]);
     const machine = machineOf(this.directory);

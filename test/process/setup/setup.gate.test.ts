@@ -239,12 +239,14 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
       expect(out, err).toMatch(/^setpriv .*MANIFEST_AGENT_NODE=db-env/);
     });
 
-    test('stores the environment of its command, and refuses a mistyped one', async () => {
-      const host = newHost(19);
-      await fails(host, `MANIFEST_ENVIRONMENT=stagign ${enrol}`, 'You may mean "staging"');
-      const { out } = await succeeds(host, `MANIFEST_ENVIRONMENT=staging ${enrol}`);
-      expect(out).toContain('MANIFEST_ENVIRONMENT=staging');
-      expect(host.read('etc/manifest-agent/agent.env')).toContain('\nMANIFEST_ENVIRONMENT=staging\n');
+    test("takes the host's environment only from the unit's files, and refuses a mistyped one", async () => {
+      const [host, file] = [newHost(19), 'etc/default/chora-manifest-agent'];
+      const inStaging = `MANIFEST_ENVIRONMENT=staging ${enrol}`;
+      await fails(host, inStaging, 'the host would be in production');
+      host.write(file, 'MANIFEST_ENVIRONMENT=stagign\n');
+      await fails(host, enrol, 'You may mean "staging"');
+      host.write(file, 'MANIFEST_ENVIRONMENT=staging\n');
+      expect((await succeeds(host, inStaging)).out).toContain('MANIFEST_ENVIRONMENT=staging');
     });
 
     test('refuses the token of another name, and renames the host once the old node is removed', async () => {

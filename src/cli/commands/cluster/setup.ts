@@ -70,6 +70,7 @@ ${exitCodesHelp}`,
 
 async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): Promise<void> {
   const { members, invitationFile, ...flags } = all;
+  const environmentOfShell = process.env.MANIFEST_ENVIRONMENT;
   // The unit will not see the variables of this shell, which may even belong to another cluster.
   for (const name of Object.keys(process.env)) if (name.startsWith('MANIFEST_')) delete process.env[name];
 
@@ -87,7 +88,7 @@ async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): P
   const given = givenInvitation(args, invitationFile);
   if (members !== undefined) throw usageError('--members is only for a new cluster', 'omit it');
   if (isHostInvitation(given.invitation)) {
-    if (Object.keys(flags).length === 0) return enrolHost(given, io);
+    if (Object.keys(flags).length === 0) return enrolHost(given, io, environmentOfShell);
     throw usageError(
       'this invitation is for a host, which takes no options of a member',
       "put the agent's settings, such as node_name or advertise_addr, into a file in /etc/consul.d",
