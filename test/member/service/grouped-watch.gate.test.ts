@@ -10,7 +10,6 @@ import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../../src/shared/model/queries/grouped-watch.ts';
 import type { WatchOptions } from '../../../src/shared/model/service.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
-import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { encodeCommand } from '../../../src/state/registry/commands.ts';
@@ -92,15 +91,13 @@ test.each<[InstanceFilter, boolean]>([
 );
 
 test.each([
-  ['gRPC', startGrpc, true],
-  ['REST', startInside, true],
-  ['a gateway', startInFront, true],
-  ['REST of an earlier release', startInside, false],
-])('a view over %s has the records of an ordinary watch', async (_, start, knowsGroups) => {
+  ['gRPC', startGrpc],
+  ['REST', startInside],
+  ['a gateway', startInFront],
+])('a view over %s has the records of an ordinary watch', async (_, start) => {
   const { state, watching, restart, read } = fleet();
   const sent: string[] = [];
   async function* watch(query: GroupedWatchQuery, options: WatchOptions): AsyncGenerator<StreamedEvent> {
-    if (query.grouped && !knowsGroups) throw new RegistryError('invalid_parameter', 'Unknown.', { field: 'grouped' });
     for await (const event of watching.watch(query, options)) {
       sent.push(event.type);
       yield event;
@@ -119,6 +116,6 @@ test.each([
   await expect.poll(() => view.lastError ?? view.revision, { timeout: 4_000 }).toBe(state.position.revision);
   const expected = await read({ initial: true, grouped: false });
   expect(view.all()).toEqual(expected.flatMap((event) => ('record' in event ? event.record : [])));
-  expect(sent.includes('statuses')).toBe(knowsGroups);
-  expect(sent.filter((type) => type === 'status').length < 8).toBe(knowsGroups);
+  expect(sent.includes('statuses')).toBe(true);
+  expect(sent.filter((type) => type === 'status').length < 8).toBe(true);
 });

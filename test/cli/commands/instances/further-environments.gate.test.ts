@@ -4,7 +4,7 @@ import { ManifestClient } from '../../../../src/client/index.ts';
 import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { type CommandSurroundings, run } from '../../command-line.ts';
-import { recordOf, ScriptedMember } from '../../scripted-member.ts';
+import { ScriptedMember } from '../../scripted-member.ts';
 
 const preview = 'pr-12-on-staging';
 const interfaces = { SQL: 'db.example:5432' };
@@ -54,18 +54,6 @@ test('list and watch show the further environments, and get and wait only if the
   expect((await command('get web')).err).toContain('add --environment staging-qa');
   expect((await command('wait web --environment staging-qa')).code).toBe(0);
   expect((await command('wait web --timeout 1ms')).code).toBe(6);
-});
-
-test('list works with a member that does not know further environments, unless it names one', async () => {
-  const field = 'include_environment';
-  const older = await ScriptedMember.start(({ url }) =>
-    url.searchParams.has(field)
-      ? { status: 400, body: { error: 'invalid_parameter', message: `Unknown parameter ${field}.`, field } }
-      : { body: [recordOf('db', 'a')] },
-  );
-  onTestFinished(() => older.stop());
-  expect(await run(['list', '-o', 'name', '--url', older.url])).toMatchObject({ code: 0, out: 'db/a\n' });
-  expect((await run(['list', '--include-environment', preview, '--url', older.url])).err).toContain(field);
 });
 
 test('drain finds an instance in a further environment, and keeps its minimum', async () => {

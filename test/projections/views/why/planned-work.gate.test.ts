@@ -226,9 +226,12 @@ describe('a drained node', () => {
       host([{ ...check, status: 'critical' }], 'second');
       stage.wait(seconds);
       report('passing');
-      stage.wait(14);
+      // The proof counts only the time in which the agent sends heartbeats.
       const leaseIds = Array.from(stage.state.catalog.all(), ({ leaseId }) => leaseId);
-      stage.apply({ type: 'heartbeats', leaseIds });
+      for (const seconds of [0, 2, 2, 2, 2, 2, 2, 2]) {
+        stage.wait(seconds);
+        stage.apply({ type: 'heartbeats', leaseIds });
+      }
       expect.soft(await stage.why('front')).toMatchObject(ofFront);
       expect(await summaryOf('shop')).toMatch(ofShop);
     },
