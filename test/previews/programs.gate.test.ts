@@ -1,4 +1,4 @@
-/** What the TypeScript client and the commands do in a preview. `test_own_preview.py` has the cases for Python. */
+/** What the TypeScript client and the commands do in a preview. `test_own_registrations.py` has the cases for Python. */
 
 import { EventEmitter } from 'node:events';
 import { createServer } from 'node:http';
