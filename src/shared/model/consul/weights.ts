@@ -13,6 +13,18 @@ export type Weights = ConsulService['weights'];
 /** Returns the weights that Consul's API shows for an instance. */
 export type WeightLookup = (instance: Instance) => Weights;
 
+/** HAProxy refuses its whole configuration if a template writes a greater weight into it. */
+const maxProxyWeight = 256;
+
+/** The weights of one service. `common` is their greatest common divisor with 100, and `least` omits those for warnings. */
+interface Range {
+  readonly common: number;
+  readonly least: number;
+  readonly greatest: number;
+}
+
+const emptyRange: Range = { common: defaultWeight, least: Number.POSITIVE_INFINITY, greatest: 0 };
+
 /** The scale is that of an instance's weight, but a value can be above `maxWeight`, and `warning` can be 0 or a fraction. */
 export function weightsOf({ registration: { compat, reported }, maintenance }: Instance): Weights {
   const stored = maintenance?.weight ?? defaultWeight;
@@ -20,32 +32,41 @@ export function weightsOf({ registration: { compat, reported }, maintenance }: I
   const { weights, others } = compat.consul;
   const registered = { passing: weights.passing * defaultWeight, warning: weights.warning * defaultWeight };
   // A sync from Consul, whose instances name their node, reports the weight for warnings. It must not be scaled again.
-  if (reported?.warning && others.Node && stored === Math.max(1, registered.warning))
-    return { passing: registered.passing, warning: stored };
+  if (reported?.warning && others.Node && stored === Math.max(1, registered.warning)) return registered;
   // The stored weight is capped at `maxWeight`. If it differs from the registered one otherwise, an operator has set it.
   if (stored === Math.min(registered.passing, maxWeight)) return registered;
   return { passing: stored, warning: (stored * weights.warning) / weights.passing };
 }
 
-/** Divides the weights of each service by the greatest number up to 100 that leaves them all whole. */
+/** Divides the weights of each service by the greatest number up to 100 that leaves them all whole, if proxies accept the result. */
 export function* scalingWeights(instances: readonly Instance[]): Sliced<WeightLookup> {
-  const scales = new Map<string, { divisor: number; greatest: number }>();
+  const ranges = new Map<string, Range>();
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
     const { passing, warning } = weightsOf(instance);
-    const scale = scales.get(instance.registration.name) ?? { divisor: defaultWeight, greatest: 0 };
-    scale.divisor = commonDivisor(commonDivisor(scale.divisor, passing), Math.ceil(warning));
-    scale.greatest = Math.max(scale.greatest, passing, warning);
-    scales.set(instance.registration.name, scale);
+    const { common, least, greatest } = ranges.get(instance.registration.name) ?? emptyRange;
+    ranges.set(instance.registration.name, {
+      common: commonDivisor(commonDivisor(common, passing), Math.ceil(warning)),
+      least: Math.min(least, passing),
+      greatest: Math.max(greatest, passing, warning),
+    });
   }
   return (instance) => {
-    const { divisor = defaultWeight, greatest = 0 } = scales.get(instance.registration.name) ?? {};
-    // Consul's weights have 16 bits. Rounding must not turn a small weight into 0, which means "no traffic" to a proxy.
-    const shown = (weight: number) =>
-      weight && Math.max(1, Math.round(weight / Math.max(divisor, greatest / maxWeight)));
+    const divisor = divisorFor(ranges.get(instance.registration.name) ?? emptyRange);
+    // Rounding must not turn a small weight into 0, which means "no traffic" to a proxy.
+    const shown = (weight: number) => weight && Math.max(1, Math.round(weight / divisor));
     const { passing, warning } = weightsOf(instance);
     return { passing: shown(passing), warning: shown(warning) };
   };
+}
+
+function divisorFor({ common, least, greatest }: Range): number {
+  const needed = greatest / maxProxyWeight;
+  if (common >= needed) return common;
+  // Rounding would distort the least weight most, so that weight stays whole if it can.
+  const fitting = least < needed ? needed : least / Math.floor(least / needed);
+  // A service that has registered greater weights keeps them, as far as they fit into Consul's 16 bits.
+  return Math.max(Math.min(fitting, defaultWeight), greatest / maxWeight);
 }
 
 function commonDivisor(one: number, other: number): number {

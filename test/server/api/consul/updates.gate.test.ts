@@ -195,6 +195,11 @@ test.each([
   { registered: [1, 1], canary: 33, passing: [33, 100] },
   { registered: [1, 1], canary: 150, passing: [3, 2] },
   { registered: [5, 5], canary: 100, passing: [5, 25] },
+  // HAProxy refuses a configuration with a weight above 256.
+  { registered: [10, 10], canary: 10, passing: [2, 200] },
+  { registered: [3, 3], canary: 33, passing: [28, 255] },
+  { registered: [100, 100], canary: 10, passing: [1, 256] },
+  { registered: [1, 1_000], canary: 10, passing: [1, 1_000] },
   { registered: [1, 65_535], canary: 1, passing: [1, 65_535] },
 ])('a canary with the weight $canary beside $registered shows $passing', async ({ registered, canary, passing }) => {
   const { add, member, record, get } = await start();
