@@ -114,6 +114,8 @@ test('what the known rights allow, a wrong token and a hidden DNS name wait for 
   vi.spyOn(member.member.registry.tokens, 'isUpToDate', 'get').mockReturnValue(false);
   expect((await member.ask(token, 'PUT', '/v1/services/geo/geo-1/heartbeat', {})).status).toBe(204);
   expect((await member.ask(token, 'GET', '/v1/services/geo?consistency=stale')).status).toBe(200);
+  // This query could also mean a hidden service with the name `qa.geo`.
+  expect((await member.ask(token, 'GET', '/v1/query/qa.geo/execute?stale')).status).toBe(200);
   expect((await member.ask('wrong', 'PUT', heartbeatPath, {})).status).toBe(401);
   const query = queryOf('rate.service.consul').toString('base64url');
   const response = await open(`${member.url}/v1/dns-query?dns=${query}`, token);
