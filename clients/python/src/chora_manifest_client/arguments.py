@@ -86,8 +86,7 @@ def auth_token(value: Any) -> Optional[str]:
 
 
 def reason(value: Any) -> Optional[str]:
-    """The reason of a write, or ``None`` for an empty one. The client validates it, because it repeats a write without the
-    reason if a member rejects the reason."""
+    """The reason of a write, or ``None`` for an empty one."""
     if value is None or value == "":
         return None
     if isinstance(value, str) and len(value) <= MAX_REASON_LENGTH and not _SURROGATE.search(value):
