@@ -213,23 +213,29 @@ test('a confirmation carries the results of the moment at which it is sent', asy
   expect([written(), await statuses()]).toEqual([[], ['unhealthy', ...Array(23).fill('up')]]);
 });
 
-test.each([false, true])('a failure does not wait behind queued requests (confirmations refused: %s)', async (isRefusing) => {
-  const { host, queued, statuses } = await recoveringSlowly(isRefusing);
-  await host.set(queued, webOf(queued, { status: 'critical' }));
-  await host.pass(0.5);
-  expect(await statuses()).toContain('unhealthy');
-});
+test.each([false, true])(
+  'a failure does not wait behind queued requests (confirmations refused: %s)',
+  async (isRefusing) => {
+    const { host, queued, statuses } = await recoveringSlowly(isRefusing);
+    await host.set(queued, webOf(queued, { status: 'critical' }));
+    await host.pass(0.5);
+    expect(await statuses()).toContain('unhealthy');
+  },
+);
 
-test.each([false, true])('a removal does not wait behind queued requests (confirmations refused: %s)', async (isRefusing) => {
-  const { host, queued, statuses } = await recoveringSlowly(isRefusing);
-  void host.registrar.propose(queued, {
-    token: host.tokens.get(queued),
-    prepare: async () => null,
-    commit: () => void host.services.delete(queued),
-  });
-  await host.pass(0);
-  expect(await statuses()).toHaveLength(23);
-});
+test.each([false, true])(
+  'a removal does not wait behind queued requests (confirmations refused: %s)',
+  async (isRefusing) => {
+    const { host, queued, statuses } = await recoveringSlowly(isRefusing);
+    void host.registrar.propose(queued, {
+      token: host.tokens.get(queued),
+      prepare: async () => null,
+      commit: () => void host.services.delete(queued),
+    });
+    await host.pass(0);
+    expect(await statuses()).toHaveLength(23);
+  },
+);
 
 test('a service whose caller is refused while it is queued still recovers', async () => {
   const { host, queued, statuses } = await recoveringSlowly();
