@@ -10,6 +10,8 @@ export interface Difference {
   readonly built: unknown;
   /** This is true if the response of the release lacks this field. */
   readonly isAddedField?: boolean;
+  /** This is true if `separatesEnvironments` recognises the step and the response of this build. */
+  readonly isSeparated?: boolean;
 }
 
 /** Selects differences by their step and their place. */
@@ -22,6 +24,8 @@ export interface Pattern {
   readonly reason: string;
   /** This is true if only a host agent shows the difference. */
   readonly needsAgent?: boolean;
+  /** This is true if the difference must not occur while all instances and callers have the same environment. */
+  readonly needsEnvironments?: boolean;
 }
 
 export function fits({ title, path, when }: Pattern, difference: Difference): boolean {

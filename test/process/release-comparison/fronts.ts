@@ -39,7 +39,7 @@ export async function startGateway(side: Side): Promise<Side> {
 }
 
 /** The agent has the token of its node, and gets the requests of HTTP and DNS. */
-export async function startAgent(side: Side): Promise<Side> {
+export async function startAgent(side: Side, variables: Readonly<Record<string, string>> = {}): Promise<Side> {
   const { root, member, ports, caFile } = side;
   const rights = { name: 'agent', node: agentNode, write: ['*'], write_keys: ['app/'] };
   const { token } = (await http('POST /tokens', rights).send(side)).body;
@@ -52,7 +52,7 @@ export async function startAgent(side: Side): Promise<Side> {
   writeFileSync(join(cwd, 'agent.json'), JSON.stringify(settings));
   writeFileSync(join(cwd, 'token'), token);
   const flags = ['--config-file', 'agent.json', '--token-file', 'token', '--data-dir', 'data'];
-  const env = { ...noInstallation, MANIFEST_URL: member.url, MANIFEST_CA_FILE: caFile };
+  const env = { ...noInstallation, MANIFEST_URL: member.url, MANIFEST_CA_FILE: caFile, ...variables };
   startProgram(process.execPath, [programOf(root), 'agent', ...flags], { cwd, env });
   const fronted = { ...side, entrance: { ...member, url: `http://127.0.0.1:${ports.front}`, dnsPort: ports.frontDns } };
   await waitForRead(fronted, `/catalog/node/${agentNode}`);

@@ -4,15 +4,107 @@
  * Empty both lists after a release.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Pattern } from './differences.ts';
+import { hasWord } from './mixed-services.ts';
 
 /** The titles of the routes and RPCs that the release lacks. They get no requests. */
 export const addedRoutes: readonly string[] = [];
+
+const indexIn = (masked: unknown): number => Number(/\d+/.exec(String(masked)));
+
+/** Returns the changes of the service that a request asks about. */
+const ownChanges = (changes: unknown, request: string): unknown[] =>
+  (changes as { service?: string }[]).filter(({ service }) => !service || hasWord(request, service));
 
 export const listedDifferences: readonly Pattern[] = [
   {
     title: /^Consul GET /,
     path: /(\.Weights|ServiceWeights)\.(Passing|Warning)$/,
     reason: "The release rounded an operator's weight up to whole hundreds, so a canary got a full share.",
+  },
+  {
+    title:
+      /^(DNS (service|SRV|query)|xDS assignment|MCP wait_for|HTTP GET \/health$)|GET (\/v1)?\/(services\/[^/]+$|health\/service\/|query\/.+\/execute)/,
+    path: /./,
+    when: ({ isSeparated }) => isSeparated === true,
+    reason:
+      "The release gave a caller without an environment the instances of staging and development beside production's.",
+    needsEnvironments: true,
+  },
+  {
+    title: /GET \/capabilities$|FindCapabilities$|^MCP find_capability$/,
+    path: /^body/,
+    when: ({ isSeparated }) => isSeparated === true,
+    reason:
+      "The release's search offered an instance of another environment, although that of the caller runs the service.",
+    needsEnvironments: true,
+  },
+  {
+    title: /^Consul GET \/(catalog|health)\/(service|checks)\//,
+    path: /^headers\.x-consul-index$/,
+    when: ({ released, built }) => indexIn(built) > indexIn(released),
+    reason: 'The index of a service also rises when the claim of an environment begins or ends.',
+    needsEnvironments: true,
+  },
+  {
+    title: /\bwhy\b/i,
+    path: /^body\.changes$/,
+    when: ({ request, released = [], built = [] }) =>
+      isDeepStrictEqual(ownChanges(released, request), ownChanges(built, request)),
+    reason: "The release listed the changes of a dependency's instances that the service does not reach.",
+    needsEnvironments: true,
+  },
+  {
+    title: /\bwhy\b/i,
+    path: /^body\.(began_at|cause|facts\.others|changes)$/,
+    when: ({ request, built }) =>
+      built === undefined && (hasWord(request, 'staging') || hasWord(request, 'development')),
+    reason:
+      'The release reported an outage of the instances without an environment as an outage in staging or development.',
+    needsEnvironments: true,
+  },
+  {
+    title: /^MCP get_service$/,
+    path: /^body\.other_regions\[\]\.instances_up$/,
+    when: ({ released, built }) => Number(built) < Number(released),
+    reason: 'The release counted the instances of another region that the caller does not reach.',
+    needsEnvironments: true,
+  },
+  {
+    title: /^staging has stopped beside an instance without an environment$/,
+    path: /^hasVerdict$/,
+    when: ({ built }) => built === true,
+    reason: "The release had no verdict on such an environment, because it sent its callers to production's instances.",
+    needsEnvironments: true,
+  },
+  {
+    title: /^calls with \w+: a caller without an environment$/,
+    path: /^hits\.i\d$/,
+    // The instance `i1` is in staging, and the other two share its calls.
+    when: ({ path, built }) => built === (path === 'hits.i1' ? undefined : 6),
+    reason: 'The release sent calls without an environment to staging, although production runs the service.',
+    needsEnvironments: true,
+  },
+  {
+    title: /^calls with \w+: staging lacks the service$/,
+    path: /^(courses\[\]|hits\.i\d)$/,
+    when: ({ built }) => built === undefined || /service_not_found|NoInstanceError/.test(String(built)),
+    reason: "The release sent the calls of staging to the instances without an environment, which are production's.",
+    needsEnvironments: true,
+  },
+  {
+    title: /^staging takes an id of production$/,
+    path: /^status$/,
+    when: ({ released, built }) => released === 200 && built === 400,
+    reason: "The release let a registration in staging replace production's instance at another address.",
+    needsEnvironments: true,
+  },
+  {
+    title: /^production takes its id back$/,
+    path: /^status$/,
+    when: ({ released, built }) => released === 409 && built === 200,
+    reason: "The release refused production's instance, whose lease had ended, after staging had taken its id.",
+    needsEnvironments: true,
   },
 ];

@@ -26,7 +26,13 @@ import {
   writesOf,
 } from './traffic/cluster.ts';
 import { commandTraffic } from './traffic/commands.ts';
-import { expectationAfterDrainedMove, InstanceTraffic } from './traffic/instances.ts';
+import {
+  contestedIds,
+  expectationAfterDrainedMove,
+  InstanceTraffic,
+  retirements,
+  stopInStaging,
+} from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
 import { lockAndKeysOf, others, reads, requestFor } from './traffic/lookups.ts';
@@ -43,6 +49,7 @@ const libraries = ['httpx', 'requests', 'aiohttp'];
 const reached = new Set<Route>();
 
 async function readEach(comparison: Comparison, random: SimulatedRandom, lives: readonly Life[]): Promise<void> {
+  await comparison.sendAll(retirements(lives));
   for (const route of reads) {
     // The names of DNS and xDS have the most forms.
     const usual = /^(DNS|xDS)|service\/|execute/.test(route.title) ? 12 : isLongRun ? 3 : 1;
@@ -86,7 +93,7 @@ describe.each(seeds)('with seed %i', (seed) => {
 
     // These requests come last, because some of them begin short leases.
     await comparison.sendAll(others.map((route) => requestFor(route, random, lives())));
-    await comparison.sendAll(expectationAfterDrainedMove());
+    await comparison.sendAll([...expectationAfterDrainedMove(), ...stopInStaging(), ...contestedIds()]);
     expect(comparison.faults).toEqual([]);
   });
 

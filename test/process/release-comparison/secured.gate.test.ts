@@ -14,7 +14,7 @@ import { secured } from './side.ts';
 import { atMember, withToken } from './steps.ts';
 import { consulTraffic, keepNodesAlive, openRegion, withoutFurtherEnvironments, writesOf } from './traffic/cluster.ts';
 import { createTokens, requestWith, tokens, withRandomTokens } from './traffic/holders.ts';
-import { InstanceTraffic } from './traffic/instances.ts';
+import { InstanceTraffic, retirements } from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
 import { lockAndKeysOf, others, reads, requestFor } from './traffic/lookups.ts';
@@ -53,6 +53,7 @@ async function tryEachToken(
   lives: readonly Life[],
 ): Promise<Record<string, number[]>> {
   const statuses: Record<string, number[]> = {};
+  await comparison.sendAll([...retirements(lives)].map(atMember));
   for (const route of routes) {
     for (const [holder, token] of Object.entries(tokens)) {
       const { status } = await comparison.send(requestWith(token, route, random, lives));

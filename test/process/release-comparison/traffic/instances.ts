@@ -3,6 +3,7 @@
 import { environmentSpelled } from '../../../../src/shared/replicated/environment-names.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import type { SimulatedRandom } from '../../../simulation/random.ts';
+import type { Answer } from '../../../visibility/channels.ts';
 import type { Life } from '../../../visibility/history.ts';
 import { chosen, grpc, http, type Step, type StepOptions } from '../steps.ts';
 
@@ -27,18 +28,81 @@ const versions = ['1.0.0', '1.4.2', '2.0.0', '2.1.0-rc.1', '2.1.0+build.7'];
 export const someOf = (random: SimulatedRandom, fields: object, chance = 0.4): object =>
   Object.fromEntries(Object.entries(fields).filter(() => random.chance(chance)));
 
-/** Skips a step while an environment has only drained instances. `expectationAfterDrainedMove` has that case. */
-function unlessAllDrained(name: string, environment: string | undefined, step: Step): Step {
-  const wanted = environmentSpelled(environment?.toLowerCase() ?? '') ?? assumedEnvironment;
+const homeOf = (environment: string | undefined): string =>
+  environmentSpelled(environment?.toLowerCase() ?? '') ?? assumedEnvironment;
+
+/** Skips a step if the instances of a service meet a condition. */
+function unless(name: string, isSkipped: (all: readonly InstanceRecord[]) => boolean, step: Step): Step {
   return {
     ...step,
     async send(side) {
       const { status, body } = await http(`GET /services/${name}/instances`).send(side);
-      const all: InstanceRecord[] = status === 200 ? body : [];
-      const listed = all.filter(({ metadata }) => (metadata.environment ?? assumedEnvironment) === wanted);
-      return listed.length > 0 && listed.every(({ draining }) => draining) ? null : step.send(side);
+      return isSkipped(status === 200 ? body : []) ? null : step.send(side);
     },
   };
+}
+
+/** Skips a step while an environment has only drained instances. `expectationAfterDrainedMove` has that case. */
+function unlessAllDrained(name: string, environment: string | undefined, step: Step): Step {
+  const areAllDrained = (all: readonly InstanceRecord[]): boolean => {
+    const listed = all.filter(({ metadata }) => homeOf(metadata.environment) === homeOf(environment));
+    return listed.length > 0 && listed.every(({ draining }) => draining);
+  };
+  return unless(name, areAllDrained, step);
+}
+
+/** Skips a registration while another environment has its id. `contestedIds` has those cases. */
+function unlessContested({ name, id }: Life, environment: string | undefined, step: Step): Step {
+  const isRival = (each: InstanceRecord) => each.id === id && homeOf(each.metadata.environment) !== homeOf(environment);
+  return unless(name, (all) => all.some(isRival), step);
+}
+
+/** Retires staging and development where they have no instance beside an unlabelled one. `stopInStaging` has that case. */
+export function* retirements(lives: readonly Life[]): Generator<Step> {
+  for (const name of new Set(lives.map((life) => life.name))) {
+    for (const environment of ['staging', 'development']) {
+      const has = (all: readonly InstanceRecord[], wanted?: string) =>
+        all.some(({ metadata }) => metadata.environment === wanted);
+      const step = http(`PUT /expectations/${name}`, { count: 0, environment });
+      yield unless(name, (all) => !has(all) || has(all, environment), step);
+    }
+  }
+}
+
+/** The releases have different reports afterwards, so send these steps last. */
+export function* stopInStaging(): Generator<Step> {
+  const instance = { name: 'stopping', version: '1.0.0', interfaces: { REST: 'http://10.6.0.5:80' } };
+  yield http('POST /services', { ...instance, id: 'unlabelled' });
+  yield http('POST /services', { ...instance, id: 'staged', metadata: { environment: 'staging' } });
+  yield http('DELETE /services/stopping/staged');
+  const step = http('GET /catalog');
+  yield {
+    ...step,
+    title: 'staging has stopped beside an instance without an environment',
+    async send(side) {
+      const { verdict } = (await step.send(side)).body.find(({ name }: InstanceRecord) => name === instance.name);
+      return { hasVerdict: [verdict, ...(verdict.others ?? [])].some(({ environment }) => environment === 'staging') };
+    },
+  };
+}
+
+const onlyStatus = (title: string, step: Step<Answer>): Step => ({
+  ...step,
+  title,
+  send: async (side) => ({ status: (await step.send(side)).status }),
+});
+
+/** Two environments register one id. The releases have different instances afterwards, so send these steps last. */
+export function* contestedIds(): Generator<Step> {
+  const register = (title: string, id: string, environment: string, host: number, more: object = {}): Step => {
+    const instance = { name: 'contested', id, version: '1.0.0', interfaces: { REST: `http://10.6.0.${host}:80` } };
+    return onlyStatus(title, http('POST /services', { ...instance, metadata: { environment }, ...more }));
+  };
+  for (const id of ['a', 'b', 'c']) yield register('production registers an id', id, 'production', 3);
+  for (const id of ['a', 'b']) yield register('an instance moves to staging', id, 'staging', 3);
+  yield register('production takes an id of staging', 'a', 'production', 4);
+  yield register('production takes its id back', 'b', 'production', 3, { lease_id: 7 });
+  yield register('staging takes an id of production', 'c', 'staging', 4);
 }
 
 /** A drained instance moves into an empty environment. A difference here changes the reports, so send these steps last. */
@@ -47,12 +111,7 @@ export function* expectationAfterDrainedMove(): Generator<Step> {
   yield http('POST /services', { ...instance, metadata: { environment: 'staging' } });
   yield http('PATCH /services/moving/m/maintenance', { draining: true, force: true });
   yield http('PATCH /services/moving/m', { metadata: { environment: 'production' } });
-  const step = http('PUT /expectations/moving', { count: 1 });
-  yield {
-    ...step,
-    title: 'expectation after a drained move',
-    send: async (side) => ({ status: (await step.send(side)).status }),
-  };
+  yield onlyStatus('expectation after a drained move', http('PUT /expectations/moving', { count: 1 }));
 }
 
 /** Generates registrations of many shapes, and whatever their programs and operators do next. */
@@ -60,9 +119,15 @@ export class InstanceTraffic {
   /** All instances that have ever registered, so some requests concern an instance that has gone. */
   readonly lives: Life[] = [];
   readonly #random: SimulatedRandom;
+  readonly #environments: readonly string[];
+  /** An update can set each of these environments. */
+  readonly #moves: readonly (string | null)[];
 
-  constructor(random: SimulatedRandom) {
+  /** @param only the environment of all instances, or `''` if none has any. By default, the environments are mixed. */
+  constructor(random: SimulatedRandom, only?: string) {
     this.#random = random;
+    this.#environments = only === undefined ? environments : [only];
+    this.#moves = only === undefined ? ['staging', 'prod', null] : [only || null];
   }
 
   *steps(count: number): Generator<Step> {
@@ -83,7 +148,7 @@ export class InstanceTraffic {
       tag: random.pick(tags),
       colour: random.pick(['blue', 'green']),
       version: random.pick(versions),
-      environment: random.pick(environments) || undefined,
+      environment: random.pick(this.#environments) || undefined,
     } as const;
     this.lives.push({ ...life, environment: undefined });
     return life;
@@ -146,13 +211,18 @@ export class InstanceTraffic {
       interfaces: { gRPC: random.pick([`${life.address}:91`, null]) },
       metadata: {
         owner: null,
-        ...someOf(random, { tags: [random.pick(tags)], environment: random.pick(['staging', 'prod', null]) }),
+        ...someOf(random, { tags: [random.pick(tags)], environment: random.pick(this.#moves) }),
       },
     };
     const drain = { draining: random.chance(0.7), ...someOf(random, { reason: 'kernel update', force: true }, 0.25) };
-    const environment = random.pick(environments) || undefined;
+    const environment = random.pick(this.#environments) || undefined;
     return random.pick([
-      () => this.#register({ ...life, environment, version: random.pick(versions) }, lease),
+      () =>
+        unlessContested(
+          life,
+          environment,
+          this.#register({ ...life, environment, version: random.pick(versions) }, lease),
+        ),
       () => either(`PUT ${path}/heartbeat`, 'Heartbeat', lease),
       () => either('PUT /heartbeat', 'Heartbeat', { name, id, ...lease }),
       () => either('POST /heartbeats', 'Heartbeats', { instances: batch() }, {}),

@@ -29,8 +29,13 @@ export function* lockAndKeysOf(lives: readonly Life[]): Generator<Step> {
   yield http('PUT /txn', steps);
 }
 
+let registrations = 0;
+
 export function requestFor(route: Route, random: SimulatedRandom, lives: readonly Life[]): Step<Answer> {
-  const topic = randomTopic(random, plainViewer, lives);
+  const drawn = randomTopic(random, plainViewer, lives);
+  // These registrations have a random environment, and must not contest an id. `contestedIds` has that case.
+  const registers = /^REST POST \/services$|Registry\/Register$/.test(route.title);
+  const topic = registers ? { ...drawn, life: { ...drawn.life, id: `${drawn.life.id}-${++registrations}` } } : drawn;
   const probe = route.probe(random.chance(0.3) ? { ...topic, labels: [random.pick(labels)] } : topic);
   return {
     title: route.title,

@@ -47,7 +47,7 @@ export function situationsOf(random: SimulatedRandom): Situation[] {
       environment: 'staging',
     },
     {
-      title: 'a fallback to no environment',
+      title: 'staging lacks the service',
       instances: [...some(), inEnvironment('production')],
       environment: 'staging',
     },
