@@ -1,5 +1,6 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { readHostEnvironment } from '../../src/agent/host-environment.ts';
+import { ManifestClient } from '../../src/client/index.ts';
 import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { queryOf, startMember } from '../server/api/dns/dns-member.ts';
 import { askDns, scriptedMember, send, startForwarder } from './forward/bench.ts';
@@ -112,4 +113,34 @@ test.each(['{"name":', '[]', '{"metadata":7}'])('the members explain the invalid
   const agent = await startIn('staging');
   const { status, text } = await agent.send('/v1/services', { ...json('POST', {}), body });
   expect([status, JSON.parse(text).error]).toEqual([400, 'validation_error']);
+});
+
+test.each([
+  [undefined, undefined, undefined],
+  ['staging', undefined, 'staging'],
+  ['staging', 'production', 'production'],
+])('a host in %s forwards the call report of a caller in %s for %s', async (own, environment, expected) => {
+  const scripted = await scriptedMember((request, response) => request.pipe(response));
+  const agent = await startIn(own, undefined, scripted);
+  const report = { caller: { name: 'web', id: 'a', environment }, instances: [] };
+  const { text } = await agent.send('/v1/call-reports', json('POST', report));
+  expect(JSON.parse(text)).toEqual({ ...report, caller: { name: 'web', id: 'a', environment: expected } });
+});
+
+test('a client with the environment of its host discovers members, and one without a setting stays with the agent', async () => {
+  const first = await scriptedMember();
+  const direct = Object.assign(await scriptedMember(), { node: 'two' });
+  for (const each of [first, direct])
+    each.members = [first, direct].map(({ node, url }) => ({ id: node, rest_address: url }));
+  const agent = await startIn('staging', undefined, first);
+  const [unset, set] = [undefined, 'staging' as const].map(
+    (environment) => new ManifestClient(`http://127.0.0.1:${agent.port}`, { environment }),
+  ) as [ManifestClient, ManifestClient];
+  onTestFinished(() => {
+    for (const client of [unset, set]) client.close();
+  });
+  const addressesOf = ({ calls }: ManifestClient) => calls.workingMembers.map(({ address }) => address);
+  for (const client of [unset, set]) client.calls.discover();
+  await expect.poll(() => addressesOf(set), { timeout: 10_000 }).toHaveLength(2);
+  expect(addressesOf(unset)).toEqual([`http://127.0.0.1:${agent.port}`]);
 });

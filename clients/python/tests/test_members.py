@@ -254,6 +254,16 @@ class Choice(unittest.TestCase):
         self.time.run_background()
         self.assertEqual(self.order(members), [A])
 
+    def test_discovers_members_behind_a_host_agent_only_with_the_same_environment_of_its_own(self) -> None:
+        self.cluster.statuses[A] = {**self.cluster.status("node-0"), "agent_environment": "staging"}
+        for own, discovers in [("staging", True), ("production", False)]:
+            with self.subTest(own), ManifestClient(A, environment=own) as client:
+                members = self.members(A, discover=True)
+                members.own_environment = client._calls.members.own_environment
+                members.discover(members.choose())
+                self.time.run_background()
+                self.assertEqual(members.count > 1, discovers)
+
     def test_never_replaces_https_by_http(self) -> None:
         secure = "https://a:1"
         self.cluster.statuses[secure] = self.cluster.status("node-0")

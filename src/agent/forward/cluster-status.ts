@@ -1,7 +1,7 @@
 /**
  * A client learns the addresses of the members from `GET /v1/cluster`, and calls them if its own address fails. Without the
  * agent, it would look up and register in production. So an agent outside production names its environment in that response,
- * and the clients then use no other address.
+ * and a client then uses no other address, unless its own setting names the same environment.
  */
 
 import type { Environment } from '../../shared/replicated/records.ts';

@@ -1,4 +1,4 @@
-/** Gives the environment of the host to the registrations that the agent only forwards. */
+/** Gives the environment of the host to the registrations and the call reports that the agent only forwards. */
 
 import { isObject, valueIn, type Written, without } from '../../shared/consul/file-definitions.ts';
 import { inOwnEnvironment } from '../../shared/model/own-environment.ts';
@@ -24,7 +24,14 @@ export function withHostEnvironment(request: HostRequest, environment: Environme
 
 function labelFor({ method, kind }: HostRequest): ((body: Written, environment: Environment) => Written) | undefined {
   if (method === 'POST' && /^(\/v1)?\/services\/?$/.test(kind.path)) return inOwnEnvironment;
+  if (method === 'POST' && /^(\/v1)?\/call-reports\/?$/.test(kind.path)) return labelCaller;
   return method === 'PUT' && /^\/v1\/catalog\/register\/?$/.test(kind.path) ? labelExternalService : undefined;
+}
+
+/** A client without a setting may not know the environment of its host, and its calls would count for production. */
+function labelCaller(body: Written, environment: Environment): Written {
+  const { caller } = body;
+  return isObject(caller) && caller.environment === undefined ? { ...body, caller: { ...caller, environment } } : body;
 }
 
 /** A service from `catalog/register` is a permanent instance, which does not run on this host. */

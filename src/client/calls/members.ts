@@ -75,6 +75,8 @@ export class Members<M extends Reachable = RemoteMember> {
   #identity: string | null = null;
   /** How often the given addresses led to another cluster, as after a restore. */
   clusterChanges = 0;
+  /** The environment that the client has at any address, by its own setting. */
+  ownEnvironment: string | undefined;
   #isClosed = false;
   #outageEndsAtMs = Number.NEGATIVE_INFINITY;
 
@@ -275,7 +277,8 @@ export class Members<M extends Reachable = RemoteMember> {
     if (this.#isForeign(through, status)) return this.failed(through, this.#facilities.monotonicMs());
     const { cluster_identity: identity, node } = status;
     // A host agent outside production gives its environment to this client, which would lose it at a member.
-    const members = 'agent_environment' in status ? [] : status.members;
+    const needsAgent = 'agent_environment' in status && status.agent_environment !== this.ownEnvironment;
+    const members = needsAgent ? [] : status.members;
     if (identity === null || this.#isClosed) return;
     if (this.#identity !== null && this.#identity !== identity) this.clusterChanges++;
     this.#identity = identity;

@@ -116,6 +116,11 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#attempts.members.working;
   }
 
+  /** See `Members.ownEnvironment`. @internal */
+  set ownEnvironment(environment: string | undefined) {
+    this.#attempts.members.ownEnvironment = environment;
+  }
+
   /** See `Members.clusterChanges`. @internal */
   get clusterChanges(): number {
     return this.#attempts.members.clusterChanges;

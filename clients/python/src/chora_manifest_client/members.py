@@ -88,6 +88,8 @@ class Members:
         self._identity: Optional[str] = None  #: of the cluster that the given addresses belong to
         #: How often the given addresses led to another cluster, as after a restore.
         self.cluster_changes = 0
+        #: The environment that the client has at any address, by its own setting.
+        self.own_environment: Optional[str] = None
         self._is_closed = False
         self._outage_ends_at = float("-inf")
         for address in addresses:
@@ -266,7 +268,8 @@ class Members:
         for known in self._members:
             self._name(known)
         # A host agent outside production gives its environment to this client, which would lose it at a member.
-        members = [] if "agent_environment" in status else status["members"]
+        needs_agent = status.get("agent_environment") not in (None, self.own_environment)
+        members = [] if needs_agent else status["members"]
         addresses = {member.get("id"): _address_of(member) for member in members}
         for known in self._members:
             # A member that restarted can have another address. The cluster knows none for one that is away.

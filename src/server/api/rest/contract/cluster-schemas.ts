@@ -134,6 +134,13 @@ export const clusterSchemas = {
       revision: count,
       hash: z.string().nullable().describe('SHA-256 of the state. Equal on all members with the same applied index.'),
     }),
+  }).extend({
+    agent_environment: z
+      .string()
+      .optional()
+      .describe(
+        'Only a host agent outside production adds this field. A caller that goes to a member instead loses this environment.',
+      ),
   }),
   InvitationRequest: invitationRequest,
   Invitations: fieldsOf<InvitationList>()({
