@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
+import { dnsQueryPath, environmentHeader } from '../../shared/listeners/agent-protocol.ts';
 import type { ClientPartition } from '../../shared/model/client-partition.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
@@ -9,6 +9,7 @@ import { copyOf, type SavedAnswer } from './answer-file.ts';
 import { AwaitedParts } from './awaited-parts.ts';
 import { fromMemory, type Recalled } from './http-answers.ts';
 import { askAgainIfKnown, readerAt } from './known-service.ts';
+import { mayHaveLostProduction } from './lost-production.ts';
 import { withoutLeader } from './no-leader.ts';
 import { type Answer, isEmpty, type Question, savedQuestionOf, withOldResult } from './questions.ts';
 
@@ -36,6 +37,7 @@ export const memoryLimits = {
 /** The headers that are remembered with a body. */
 const keptHeaders = [
   'content-type',
+  environmentHeader,
   'x-consul-index',
   'x-consul-lastcontact',
   'x-consul-results-filtered-by-acls',
@@ -171,12 +173,19 @@ export class AnswerMemory {
     }
     const old = this.#entries.get(key);
     const recalled = old?.identity && this.#usable(old);
-    const completed = recalled && withOldResult(target, answer, recalled);
+    const isLost = !!recalled && mayHaveLostProduction(target, recalled, answer);
+    const completed = recalled && withOldResult(target, answer, recalled, isLost);
     if (completed && !isServiceKnown) {
       if (await this.#isNewCluster(old, reply)) {
         const { member } = reply;
         const token = question.token ?? this.#defaultToken();
-        const again = await askAgainIfKnown({ target, token }, member, this.#facilities, memoryLimits.answerBytes);
+        const again = await askAgainIfKnown(
+          { target, token },
+          member,
+          this.#facilities,
+          memoryLimits.answerBytes,
+          isLost,
+        );
         if (again && answerIn(target, again)) return this.#learn(question, { ...again, member }, true);
         this.#logNewCluster();
         return fromMemory({ ...completed, body: withoutLeader(completed).body, ageMs: recalled.ageMs });

@@ -22,6 +22,7 @@ export type Get = (target: string, bufferBytes: number) => Promise<Reply | null>
 /**
  * Asks the question again if the member knows its service. The first result cannot be used, because the service may have
  * registered only after that result.
+ * @param needsProduction whether only an instance of production makes the service known
  * @returns `null` if the question names no service, if the member does not know the service, or if a request fails
  */
 export async function askAgainIfKnown(
@@ -29,6 +30,7 @@ export async function askAgainIfKnown(
   member: Pick<MemberConnection, 'send'>,
   facilities: Facilities,
   bufferBytes: number,
+  needsProduction = false,
 ): Promise<Reply | null> {
   const asked = serviceOf(target);
   if (!asked) return null;
@@ -36,7 +38,10 @@ export async function askAgainIfKnown(
   const listed = await listInstances(asked, get, bufferBytes);
   // The records say who asks. The return of production's instances shows nothing about those of staging.
   const known = trafficLookupOf(target)?.place.length === 0 ? reachedRecords(listed, 'plain') : listed;
-  return known.length > 0 ? get(target, bufferBytes) : null;
+  const isKnown = known.some(
+    (each) => !needsProduction || (each.metadata.environment ?? 'production') === 'production',
+  );
+  return isKnown ? get(target, bufferBytes) : null;
 }
 
 /** Returns the instances under the first of the service's native names that has any. A failed request counts as empty. */

@@ -64,12 +64,13 @@ export function isEmpty(target: string, { status, body }: Answer): boolean {
 /**
  * Returns the answer of a new cluster together with what it lacks of the old answer, or `null` if it lacks
  * nothing. The names of services return one by one, and a proxy drops the routes of each name that it misses.
+ * @param isVoid whether the fresh answer counts as empty
  */
-export function withOldResult(target: string, fresh: Answer, old: Answer): Answer | null {
+export function withOldResult(target: string, fresh: Answer, old: Answer, isVoid: boolean): Answer | null {
   if (isEmpty(target, old)) return null;
   // The new index lets the caller's next blocking query wait at the new cluster.
   const headers = { ...old.headers, ...fresh.headers };
-  if (isEmpty(target, fresh)) return { ...old, headers };
+  if (isVoid || isEmpty(target, fresh)) return { ...old, headers };
   if (!listsNames(target)) return null;
   const [names, oldNames] = [parseObject(fresh.body), parseObject(old.body)];
   if (Object.keys(oldNames).every((name) => Object.hasOwn(names, name))) return null;

@@ -15,6 +15,7 @@ import {
   type Domain,
   nameServers,
   nodeAnswersView,
+  type ProductionMark,
 } from './records.ts';
 import { namesByAddressView } from './reverse.ts';
 
@@ -53,15 +54,22 @@ const authorities = new Map(
 );
 
 /** Translates a query into reads of the member's own state. */
-export function respond(query: Query, call: Call, cluster: DnsCluster, onlyPassing = false): Eventually<Response> {
+export function respond(
+  query: Query,
+  call: Call,
+  cluster: DnsCluster,
+  onlyPassing = false,
+): Eventually<Response & ProductionMark> {
   const { labels, type, refusal } = query;
   const address = refusal ? null : reversedAddress(query);
   if (address) return respondWithName(address, call, cluster);
   const zone = labels.at(-1) ?? '';
   if (refusal || !zones.has(zone)) return { code: refusal ?? 'REFUSED' };
   const name = parseName(labels.slice(0, -1), cluster.datacenter);
-  const response = new Lookup(type, call, cluster, labels, onlyPassing).resolve(name, zone);
-  return andThen(response, (found) => found ?? responseWith([], zone));
+  const lookup = new Lookup(type, call, cluster, labels, onlyPassing);
+  return andThen(lookup.resolve(name, zone), (found) =>
+    found && lookup.isByClaim ? { ...found, isByClaim: true } : (found ?? responseWith([], zone)),
+  );
 }
 
 /** An unknown address is refused, because the reverse zones belong to other servers, which may know it. */
@@ -83,6 +91,8 @@ class Lookup {
   readonly #question: readonly string[];
   readonly #onlyPassing: boolean;
   readonly #followed: string[] = [];
+  /** See `ProductionMark`. It is about the name of the question, and not about its aliases. */
+  isByClaim = false;
 
   constructor(type: string, call: Call, cluster: DnsCluster, question: readonly string[], onlyPassing: boolean) {
     this.#type = type;
@@ -95,6 +105,7 @@ class Lookup {
   /** @returns `null` if the name has only aliases that lead in a circle, or too far */
   resolve(name: Name, zone: string): Eventually<Response | null> {
     return andThen(this.#answersOf(name, { datacenter: this.#cluster.datacenter, zone }), (answers) => {
+      if (answers?.isByClaim && this.#followed.length === 0) this.isByClaim = true;
       if (!areAliases(answers)) return responseWith(answers, zone);
       const followed = this.#follow(answers);
       if (!answers[0]?.isFallback) return followed;
