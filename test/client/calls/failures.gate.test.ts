@@ -82,7 +82,7 @@ describe.each(protocols)('over %s', (protocol) => {
   test('the option longPoll makes a read a long poll', async () => {
     const there = await member();
     const catalog = vi.spyOn(there.fake, 'catalog');
-    await clientOf([there]).catalog({}, { longPoll: { after: 7, waitMs: 1_000 } });
+    await clientOf([there]).calls.catalog({}, { longPoll: { after: 7, waitMs: 1_000 } });
     expect(catalog.mock.calls[0]?.[1]?.longPoll).toMatchObject({ after: 7 });
   });
 
