@@ -102,7 +102,7 @@ describe.for([
     await register(name, a, { version: '1.4.0', metadata: { tags: ['blue'], environment: 'staging' } });
     await register(name, b, { version: '2.0.0', metadata: { tags: ['blue'], environment: 'production' } });
     await register(name, c, { version: '2.1.3', metadata: { tags: ['green'], environment: 'production' } });
-    await callsReach(`v1.${name}`, 'a');
+    await callsReach(`v1.staging.${name}`, 'a');
     await callsReach(`v2-1.${name}`, 'c');
     await callsReach(`green.${name}`, 'c');
     await callsReach(`staging.${name}`, 'a');

@@ -42,7 +42,7 @@ class WatchEvent:
         copy_ages: only in ``synced``: the name of each other region that the watch covers, with the seconds since its copy
             was last known to equal that region.
         visibility: only in ``synced``: stands for what the token sees. It is empty if the token neither limits reading nor
-            names a further environment.
+            names a further environment, and the client's host is in no environment outside production.
     """
 
     type: str
