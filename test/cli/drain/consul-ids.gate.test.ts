@@ -17,3 +17,15 @@ test("drain takes Consul's id of an instance on this machine, and never that of 
   const drained = (await client.getInstances('web')).filter(({ draining }) => draining);
   expect(drained.map(({ interfaces }) => interfaces.TCP?.split(':')[1])).toEqual(['80']);
 });
+
+test.each([['update', '--tag', 'primary'], ['deregister']])(
+  "%s names the listed ids if it gets Consul's id",
+  async (verb, ...flags) => {
+    await using registry = await startTestRegistry();
+    await call(registry.url, 'PUT', '/v1/agent/service/register', { Name: 'pg', ID: 'pg1', Port: 5432 });
+    expect(await run([verb, 'pg', 'pg1', ...flags, '--url', registry.url])).toMatchObject({
+      code: 3,
+      err: expect.stringMatching(/hint: the instances of pg are pg1-\w{12}\n$/),
+    });
+  },
+);
