@@ -2,9 +2,11 @@ import { checkedEnvironment } from '../../../client/discovery/own-environment.ts
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { ExpectationResult } from '../../../shared/replicated/expectation.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { environmentOfCommand } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once, parseWholeNumber } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
+import { usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { printable, renderData } from '../../terminal/output.ts';
 
@@ -23,15 +25,13 @@ export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void 
         'so use the metadata key min_up for a lasting minimum. The command starts and stops nothing. ' +
         'The count 0 also ends the claim that production or a preview keeps after an outage, so that its callers can reach another environment.',
     )
-    .option(
-      '--environment <NAME>',
-      'the environment of the service; production by default, whatever MANIFEST_ENVIRONMENT says',
-      once,
-    )
+    .option('--environment <NAME>', 'the environment of the service; production by default', once)
     .addExamples(`
   $ chora-manifest expect billing 2
   $ chora-manifest expect billing 0 --environment staging
   $ chora-manifest expect billing 0 --environment pr-12-on-staging
+
+With MANIFEST_ENVIRONMENT outside production, the count 0 needs --environment.
 `)
     .action((name: string, count: string, flags: ExpectFlags) =>
       expect(name, parseWholeNumber(count, 'COUNT', 0), flags, io),
@@ -39,6 +39,7 @@ export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void 
 }
 
 async function expect(name: string, count: number, flags: ExpectFlags, io: CommandIo): Promise<void> {
+  if (count === 0 && flags.environment === undefined) refuseOutsideProduction(name);
   const environment = checkedEnvironment(flags.environment ?? assumedEnvironment, '--environment');
   const client = await clientFor(flags);
   const result = await client.expect({ name, count, environment });
@@ -47,6 +48,16 @@ async function expect(name: string, count: number, flags: ExpectFlags, io: Comma
   const explanation = await client.why(name, { environment }).catch(() => undefined);
   if (explanation?.verdict?.needs_attention)
     io.writeError(`warning: ${printable(`${name} still needs attention. ${explanation.summary}`)}\n`);
+}
+
+/** The count 0 ends production's claim, which would send production's callers to staging during an outage. */
+function refuseOutsideProduction(name: string): void {
+  const own = environmentOfCommand();
+  if (own === undefined) return;
+  throw usageError(
+    printable(`MANIFEST_ENVIRONMENT is ${own}, but this would retire ${name} in production, so nothing was changed`),
+    `add --environment ${own}, or --environment production if you mean production`,
+  );
 }
 
 function resultText({ name, environment, count, serving }: ExpectationResult): string {

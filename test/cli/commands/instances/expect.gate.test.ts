@@ -5,7 +5,7 @@ import { adminToken } from '../../../server/security/secured.ts';
 import { startMemberWith } from '../../../ui/registry.ts';
 import { run } from '../../command-line.ts';
 
-it('status begins with a lost service, and expect ends the alarm in any shell', async () => {
+it('status begins with a lost service, and expect ends the alarm', async () => {
   await using registry = await startMemberWith([]);
   const { client } = registry;
   // The counts of status must omit this instance.
@@ -23,13 +23,37 @@ it('status begins with a lost service, and expect ends the alarm in any shell', 
   expect(await metrics()).toMatch(/^manifest_service_min_up\{service="web".* 1$/m);
   expect(await metrics()).toMatch(/^manifest_service_verdict\{service="web".*state="down"\} 1$/m);
 
-  vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
   expect(out).not.toContain('chora-manifest expect');
   expect((await cli('expect', 'web', '0')).out).toBe('retired web in production\n');
   expect((await cli('status')).out).toContain('0 of 0 instances up, no service needs attention');
   expect((await cli('history', 'web')).out).toMatch(/expected +web +- .*127\.0\.0\.1 +web was retired in production/);
   expect((await cli('history', 'shop')).out).toBe('');
 });
+
+it.each(['staging', 'pr-12-on-staging'])(
+  "expect 0 in %s ends production's claim only if the command names production",
+  async (own) => {
+    await using registry = await startMemberWith([]);
+    const { client, url } = registry;
+    const web = { name: 'web', version: '1.0.0', interfaces: { CLI: 'x' } };
+    for (const environment of ['staging', 'production'] as const)
+      await client.register({ ...web, id: environment, metadata: { environment } });
+    await client.deregister({ name: 'web', id: 'production', reason: 'exit code 7' });
+    const lookUp = async () => (await fetch(`${url}/v1/services/web`)).status;
+    const retire = (...flags: string[]) => {
+      vi.stubEnv('MANIFEST_ENVIRONMENT', own);
+      return run(['expect', 'web', '0', ...flags, '--url', url]);
+    };
+
+    const refused = await retire();
+    expect(refused).toMatchObject({ code: 2, err: expect.stringContaining(`add --environment ${own}`) });
+    expect(await lookUp()).toBe(404);
+
+    const named = await retire('--environment', 'production');
+    expect(named.out).toBe('retired web in production\n');
+    expect(await lookUp()).toBe(200);
+  },
+);
 
 it('expect warns if the service still needs attention', async () => {
   await using registry = await startMemberWith([]);
