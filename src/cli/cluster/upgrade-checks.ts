@@ -26,6 +26,7 @@ import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
 import { nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import type { Environment, InstanceRecord } from '../../shared/replicated/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
+import { namedEnvironment } from '../options/command-environment.ts';
 import type { DoctorCheck } from './checks.ts';
 import type { StatusView } from './member-views.ts';
 
@@ -106,6 +107,9 @@ export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<
     const hidden =
       'The token may read only some instances, so other callers can be affected. Use a token that may read all.';
     const notes = isFiltered ? [warning(hidden)] : [];
+    // Programs can have an environment that none of their instances names.
+    const own = namedEnvironment();
+    if (own && own !== 'production') fleet.environments.add(own);
     if (fleet.environments.size < 2) return notes;
     const [assumed, ...possible] = await findDefaults(fleet, api);
     const findings = compare(fleet, assumed);
@@ -211,7 +215,7 @@ function describePlainName(concernsNames: boolean): string {
   const proxies = concernsNames
     ? ' If Traefik or Prometheus picks those instances, set MANIFEST_DEFAULT_ENVIRONMENT=all on its agent or on the members.'
     : '';
-  return `After the upgrade, ${who} without an environment gets only production, and no longer the instances in staging or development. Set MANIFEST_ENVIRONMENT on each caller outside production or on its agent, or name the environment in its lookup.${proxies}`;
+  return `After the upgrade, ${who} without an environment gets only production, and no longer the instances in staging or development. Set MANIFEST_ENVIRONMENT on each caller outside production or on its agent, or name the environment in its lookup. The variable also ends that caller's calls to production, so first share the services that it needs there.${proxies}`;
 }
 
 /** @param losers the environments whose callers get the instances without an environment only before the upgrade */

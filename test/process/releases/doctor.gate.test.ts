@@ -1,6 +1,6 @@
 /** `doctor` of this build tells a real member of 0.8.0 what the upgrade changes for its callers. */
 
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { bundle } from '../../../scripts/bundle.ts';
 import type { DoctorCheck } from '../../../src/cli/cluster/checks.ts';
 import { timeLimit } from '../../background/time-limit.ts';
@@ -49,6 +49,9 @@ test(
     const { cluster, add, doctor, findings, levelOf } = await startRelease();
     for (const name of ['db', 'cache', 'billing']) await add(name);
     expect(await findings()).toEqual([]);
+    vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
+    const inStaging = await findings().finally(() => vi.unstubAllEnvs());
+    expect(inStaging[0]).toMatchObject(about(['billing', 'cache', 'db'], /may use .* default-environment instead\.$/));
     for (const name of ['shop', 'ledger']) await add(name, production);
     expect(await findings()).toEqual([]);
 
@@ -64,7 +67,10 @@ test(
     await add('web', { environment: 'pr-1-on-staging', dependencies: ['db'] });
     expect(await findings()).toMatchObject([
       about(['cron'], /^cron: A candidate .* suggest staging.* stop the old candidates first\.$/),
-      about(['billing', 'shop'], /a caller without an environment gets only production.* MANIFEST_ENVIRONMENT .*=all/),
+      about(
+        ['billing', 'shop'],
+        /a caller without an environment gets only production.* MANIFEST_ENVIRONMENT .* first share .*=all/,
+      ),
       about(['billing', 'cache'], /outside production may use .*manifest_shared: true/),
       about(['geo'], /Production depends on .* register it in production, and share it\.$/),
       about(['db'], /Services in pr-1-on-staging and staging depend on .*manifest_shared: true/),
