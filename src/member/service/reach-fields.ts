@@ -3,7 +3,6 @@
  * instances without an environment. Clients and gateways choose by themselves, so records carry the same three facts.
  */
 
-import { RecentMap } from '../../shared/base/recent-map.ts';
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
 import type { Caller } from '../../shared/model/selector/caller.ts';
 import { isWithin, placedOf, reachOf } from '../../shared/model/selector/reach.ts';
@@ -41,8 +40,32 @@ export type AddReachFields = <Shown extends Placeable>(record: Shown) => Shown;
 /** The estimated memory of an extended record with its cached JSON. */
 const bytesPerCopy = 1_500;
 
+/** The tree of facts has at most about this many nodes. */
+const maxFacts = 4_096;
+
+/**
+ * A node in a tree whose paths are the facts of lookups: the caller, the sharing and each claim. A walk along a path is
+ * several times faster than building and hashing a text as a key.
+ */
+interface Facts {
+  readonly next: Map<string | undefined, Facts>;
+  add: AddReachFields | undefined;
+}
+
+const newFacts = (): Facts => ({ next: new Map(), add: undefined });
+const emptyCache = () => ({ copies: 0, facts: 0, root: newFacts() });
+
 /** A response reuses the encoding of a record object, so equal facts must give the same object. A full cache is emptied. */
-const copies = { count: 0, byFacts: new RecentMap<string, AddReachFields>(1_024) };
+let cache = emptyCache();
+
+function withFact({ next }: Facts, fact: string | undefined): Facts {
+  const known = next.get(fact);
+  if (known) return known;
+  const made = newFacts();
+  next.set(fact, made);
+  cache.facts++;
+  return made;
+}
 
 const unchanged: AddReachFields = (record) => record;
 
@@ -55,23 +78,26 @@ export function reachFieldsFor(
   claims: readonly string[],
   visibility: Visibility | undefined,
 ): AddReachFields {
-  const [caller, sharing] = [callerOf(visibility), sharingOf(context)];
+  const caller = callerOf(visibility);
+  const sharing = sharingOf(context);
   if (caller === 'plain' && !sharing && claims.every((each) => each === 'production')) return unchanged;
-  if (copies.count * bytesPerCopy > processBudget.records) [copies.count, copies.byFacts] = [0, new RecentMap(1_024)];
-  const key = `${caller} ${sharing} ${claims.join()}`;
-  const known = copies.byFacts.get(key);
-  if (known) return known;
+  if (cache.copies * bytesPerCopy > processBudget.records || cache.facts > maxFacts) cache = emptyCache();
+  let facts = withFact(withFact(cache.root, caller), sharing);
+  for (const claim of claims) facts = withFact(facts, claim);
+  facts.add ??= addingOnce(caller, claims, sharing);
+  return facts.add;
+}
+
+function addingOnce(caller: Caller, claims: readonly string[], sharing: string | undefined): AddReachFields {
   const extended = new WeakMap<Placeable, Placeable>();
-  const add: AddReachFields = (record) => {
+  return (record) => {
     const kept = extended.get(record);
     if (kept) return kept as typeof record;
     const made = withReachFields(record, caller, claims, sharing);
     extended.set(record, made);
-    if (made !== record) copies.count++;
+    if (made !== record) cache.copies++;
     return made;
   };
-  copies.byFacts.set(key, add);
-  return add;
 }
 
 function withReachFields<Shown extends Placeable>(
