@@ -531,7 +531,7 @@ export class Catalog {
    */
   *selectingOf(name: string, filter: InstanceFilter): Sliced<Instance[]> {
     const service = this.#services.get(name);
-    return service ? yield* searchingService(service, filter) : [];
+    return service ? yield* searchingService(this.#rows, service, filter) : [];
   }
 
   /**

@@ -37,7 +37,7 @@ const maxValues = 20;
 const maxDependencies = 1_000;
 
 /** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
-const maxCopiedRows = 2_000;
+export const maxCopiedRows = 2_000;
 
 /** What all services of a catalog share. */
 export interface CatalogParts {

@@ -4,23 +4,36 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { HealthyFirst } from '../../../shared/replicated/maintenance.ts';
 import type { CatalogConditions, InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
-import type { ListedService } from './listed-service.ts';
+import { showsEnvironment, type VisibleFilter } from '../../../shared/replicated/queries/visible-filter.ts';
+import { type ListedService, maxCopiedRows } from './listed-service.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Page } from './page.ts';
 import { RowFilter } from './row-filter.ts';
-import type { RowReader } from './rows.ts';
+import type { Row, RowReader } from './rows.ts';
 import { type TakenService, takenFrom } from './taken-services.ts';
 
-export function* searchingService(service: ListedService, filter: InstanceFilter): Sliced<Instance[]> {
+export function* searchingService(live: RowReader, service: ListedService, filter: VisibleFilter): Sliced<Instance[]> {
   const found = new HealthyFirst<Instance>();
   const test = new RowFilter(filter);
-  for (const row of filter.instance_id === undefined
-    ? service.sortedHeaders()
-    : [service.headerOf(filter.instance_id)]) {
+  for (const row of candidatesOf(live, service, filter)) {
     if (slice.isOver()) yield;
     if (row && test.matches(row.registration, row)) found.add(instanceOf(row), row.status, row.maintenance?.draining);
   }
   return found.all();
+}
+
+/** Returns the rows that can match, sorted by id. A service can have many previews, whose rows most lookups need not copy. */
+function candidatesOf(
+  live: RowReader,
+  service: ListedService,
+  { instance_id, visibility }: VisibleFilter,
+): Iterable<Row | undefined> {
+  if (instance_id !== undefined) return [service.headerOf(instance_id)];
+  if (!visibility || service.furtherEnvironments === 0 || service.size > maxCopiedRows) return service.sortedHeaders();
+  return service
+    .slotsById()
+    .filter((slot) => showsEnvironment(visibility, live.registrationAt(slot).profile.metadata.environment))
+    .map((slot) => live.at(slot));
 }
 
 /** Adds the matches among some unsorted slots to the page. */
