@@ -50,12 +50,13 @@ export async function buildRelease(
     const { directory, remove } = await checkOutSources(commit);
     try {
       await bundle(directory, 'src/cli/main.ts');
-      // An interrupted copy must not pass for a build.
+      // An interrupted copy must not pass for a build, and another test file may build the same commit at the same time.
       const partial = `${cached}.${process.pid}`;
       for (const name of ['dist', 'proto', 'package.json']) {
         cpSync(join(directory, name), join(partial, name), { recursive: true });
       }
-      renameSync(partial, cached);
+      if (existsSync(cached)) rmSync(partial, { recursive: true });
+      else renameSync(partial, cached);
     } finally {
       remove();
     }

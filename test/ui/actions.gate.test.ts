@@ -120,9 +120,9 @@ describeInBrowser('the actions on an instance', () => {
     await button(page, 'Drain').click();
     await button(page, 'Undrain orders-1').waitFor();
 
-    // Behind a gateway, the page does not know the rights of its token, and offers all actions.
+    // A token can lose rights after the sign-in, so the page can offer an action that the member refuses.
     await page.evaluate(`for (const key of Object.keys(sessionStorage).filter((key) => key.includes('manifest-session'))) {
-      sessionStorage[key] = JSON.stringify({ ...JSON.parse(sessionStorage[key]), identity: null });
+      sessionStorage[key] = sessionStorage[key].replaceAll('ord*', '*');
     }`);
     await page.goto(`${member.url}/ui/#${path}`);
     await page.reload();

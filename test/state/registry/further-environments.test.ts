@@ -206,8 +206,8 @@ test('previews that come and go leave nothing in the state, the snapshot or the 
   const machine = new Incidents();
   machine.start('billing/base', { environment: 'staging' });
   const measure = () => {
-    // This outlasts the tombstones and the remembered requests.
-    for (let minutes = 0; minutes < 12; minutes++) machine.wait(60);
+    // This outlasts the tombstones, the remembered requests, the claims of crashed previews and the notes of their ends.
+    for (let hours = 0; hours < 27; hours++) machine.wait(3_600);
     const { state } = machine;
     const { catalog, rosters, position } = state;
     const records = { catalog, rosters, history: machine.history.recent, nowMs: position.wallMs };

@@ -18,6 +18,7 @@ type Capability = keyof typeof levelFor;
 /** No replay can show these capabilities, although the state machine reads them. */
 const beyondReplay: Partial<Record<Capability, string>> = {
   emptyRosters: 'It changes only the rosters, whose rules a release may correct.',
+  keptClaims: 'It changes only the lines that a snapshot stores beside the rosters, which no digest has.',
   lostDependencies: 'It changes only the rosters, whose rules a release may correct.',
 };
 
