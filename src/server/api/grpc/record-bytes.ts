@@ -51,6 +51,38 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
 
 type PageFacts = Partial<Omit<ListServicesResponse, 'instances'>>;
 
+function areSameFacts(one: PageFacts, other: PageFacts): boolean {
+  return (
+    one.revision === other.revision &&
+    one.leader === other.leader &&
+    one.staleness === other.staleness &&
+    one.copy_age === other.copy_age &&
+    one.filtered === other.filtered &&
+    one.visibility === other.visibility &&
+    one.total === other.total &&
+    one.next_cursor === other.next_cursor
+  );
+}
+
+// A new field fails to compile here. Compare it in `areSameFacts`, and then list it.
+null as unknown as keyof PageFacts satisfies
+  | 'revision'
+  | 'leader'
+  | 'staleness'
+  | 'copy_age'
+  | 'filtered'
+  | 'visibility'
+  | 'total'
+  | 'next_cursor';
+
+let latest: { readonly facts: PageFacts; readonly bytes: Uint8Array } | undefined;
+
+/** The lookups of one revision usually have the same facts, whichever services they ask for, so they share the encoding. */
+function bytesOfFacts(facts: PageFacts): Uint8Array {
+  if (!latest || !areSameFacts(latest.facts, facts)) latest = { facts, bytes: page.serialize(facts) };
+  return latest.bytes;
+}
+
 /**
  * Encodes a `GetServiceResponse` or `ListServicesResponse` in slices. Each record is encoded only once. A field that both
  * messages have must have the same number in both.
@@ -60,7 +92,7 @@ export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[]
 }
 
 function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sliced<Buffer> {
-  const pieces: Uint8Array[] = [page.serialize(facts)];
+  const pieces: Uint8Array[] = [bytesOfFacts(facts)];
   for (const record of records) {
     const known = elements.get(record);
     const element =
