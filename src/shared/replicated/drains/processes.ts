@@ -51,7 +51,7 @@ export function ownTargetsOf({ metadata }: Pick<Described, 'metadata'>): unknown
 
 /**
  * Returns whether somebody has compared the checks of this id with those of the others. Ids with the same `processOf` are one process
- * only if that is true for one of them, because the members do not see a host agent's targets, and older agents do not compare.
+ * only if that is true for one of them, because the members do not see a host agent's targets.
  */
 export function isCompared(instance: Described): boolean {
   const isHosted = 'lease_id' in instance || instance.compat?.consul.hosted !== undefined;
