@@ -26,7 +26,7 @@ type Reader = () => readonly string[] | Promise<readonly string[]>;
 
 const python = `import sys, threading
 from chora_manifest_client import CachedRegistry, ManifestClient
-client = ManifestClient(discover=False)
+client = ManifestClient(discover=False, environment="")
 cache, watched = CachedRegistry(client, cache_ttl=600), set()
 def watch():
     for event in client.watch(initial=True):
@@ -84,7 +84,9 @@ test('a program whose next token sees other instances starts over, and one whose
   const directory = mkdtempSync(join(tmpdir(), 'manifest-replaced-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   let token = tokens[0] ?? '';
-  const [tokenFile, settings] = [join(directory, 'token'), { authToken: () => token, discover: false }];
+  const tokenFile = join(directory, 'token');
+  // With an empty environment, a view has everything that its token sees.
+  const settings = { authToken: () => token, discover: false, environment: '' } as const;
   writeFileSync(tokenFile, token);
   const readers: Record<string, Reader> = {
     'a view over REST': await startView(new ManifestClient(url, settings)),
