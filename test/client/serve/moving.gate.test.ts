@@ -22,6 +22,8 @@ beforeEach(() => {
   vi.spyOn(process, 'emitWarning').mockReturnValue();
 });
 afterEach(async () => {
+  // A closed client leaves its instances listed, and the next test's lookups would choose among them.
+  for (const { name, id } of await client.getInstances('shop')) await client.deregister({ name, id });
   await client[Symbol.asyncDispose]();
   vi.restoreAllMocks();
 });
