@@ -22,7 +22,7 @@ export function tagProblems({ environment, tags = [] }: Tagged): string[] {
 
 function problemOfTag(tag: string, environment: Environment | undefined): string | undefined {
   const named = environmentOfTag(tag);
-  if (named === undefined || named === (environment ?? 'production')) return undefined;
+  if (named === undefined || named === environment) return undefined;
   if (environment === undefined)
     return `The tag "${tag}" sets no environment, so the instance belongs to production. Set its environment to ${named}, or rename the tag.`;
   // A lookup of a further environment, or by a label such as `staging`, never finds a second environment.

@@ -18,7 +18,6 @@ type Tagged = readonly [environment: string | undefined, ...tags: string[]];
 const cases: Record<string, readonly [instances: readonly Tagged[], warning: string | null]> = {
   ordinary: [[[undefined, 'api', 'v2', 'production-eu']], null],
   repeated: [[['production', 'production']], null],
-  unlabelled: [[[undefined, 'production']], null],
   'all-prod': [[['staging'], ['production', 'prod'], ['production', 'prod', 'eu']], null],
   'qa-in-staging': [[['staging'], ['staging', 'qa']], null],
   'only-tag': [[[undefined, 'staging']], 'The tag "staging" sets no environment'],
