@@ -52,7 +52,7 @@ export async function foundCluster(flags: JoinFlags, members: number | undefined
     savePlan(plan);
   } else {
     if (member.wasSetUp) throw lostData(config, dataDir);
-    const all = { secure: 'true', massSilenceGrace: '10m', dataDir, backupDir, ...flags };
+    const all = { secure: 'true', dataDir, backupDir, ...flags };
     const options = memberOptionsFrom(all);
     await checkPorts(portsOf(options), options.host);
     service.makePrivateDirectory(dataDir);

@@ -236,10 +236,10 @@ export const optionTable = [
     inheritance: 'inherited',
     section: 'Health',
     schema: schema.wholeNumber({ unit: 'seconds', minimum: 0, maximum: 86_400 }),
-    fallback: '0',
+    fallback: '600',
     placeholder: 'SECONDS',
     description:
-      'time for which instances keep their traffic when most hosts stop sending heartbeats together; 0 turns this off. Use 10m in production',
+      'time for which instances keep their traffic when most hosts stop sending heartbeats together; 0 turns this off',
   },
   {
     name: 'ttl-min',

@@ -20,10 +20,19 @@ class Hosts extends LeaseWorld {
     for (const host of upTo(count)) this.add(host, { ...registration('svc', `i${host}`), candidate: true });
   }
 
-  add(host: number, given: Registration, sender = host): void {
-    const placed = { ...given, interfaces: { REST: `http://h${host}:80` } };
+  /** Registers an instance that sends no heartbeat by itself, and returns its lease. */
+  place(address: string, given: Registration): number {
+    const placed = { ...given, interfaces: { REST: `http://${address}` } };
     this.append({ type: 'register', registration: placed, validateDependencies: false });
-    this.#leases.push({ host: sender, leaseId: this.state.catalog.leaseIdOf(given.name, given.id) ?? 0 });
+    return this.state.catalog.leaseIdOf(given.name, given.id) ?? 0;
+  }
+
+  /** Registers an instance, which sends its first heartbeat at once. */
+  add(host: number, given: Registration, sender = host): void {
+    const leaseId = this.place(`h${host}:80`, given);
+    this.#leases.push({ host: sender, leaseId });
+    this.wallMs++;
+    this.heartbeat(leaseId);
   }
 
   addAgent(host: number): void {
@@ -70,6 +79,31 @@ test.each([1, 6, 2_500])(
     expect(hosts.silences).toEqual(count > 1 ? [expect.stringContaining(`${count} of ${count} hosts`)] : []);
   },
 );
+
+test.each([
+  ['on one host', () => '10.0.0.1', true],
+  ['on loopback', () => '127.0.0.1', true],
+  ['on many hosts that have never sent a heartbeat', (at: number) => `10.0.0.${at}`, false],
+])('despite the grace, instances %s are unhealthy after 30 s and gone after 60 s', (_, hostAt, sendsHeartbeat) => {
+  const hosts = new Hosts(600, 0);
+  const leaseIds = upTo(50).map((at) => hosts.place(`${hostAt(at)}:${9_000 + at}`, registration('svc', `i${at}`)));
+  if (sendsHeartbeat) {
+    hosts.pass(10_000);
+    hosts.heartbeat(...leaseIds);
+  }
+  const states = [29_900, 500, 29_500, 500].map((ms) => {
+    hosts.pass(ms);
+    return hosts.states();
+  });
+  expect([states, hosts.silences]).toEqual([[{ up: 50 }, { unhealthy: 50 }, { unhealthy: 50 }, {}], []]);
+});
+
+test('a host that registered just before a mass silence shares its grace', () => {
+  const hosts = new Hosts(600);
+  hosts.place('new:80', registration('svc', 'new'));
+  hosts.hear([], 61);
+  expect(hosts.states()).toEqual({ 'presumed up': 7 });
+});
 
 test.each([
   [5, 5, 'presumed up'],

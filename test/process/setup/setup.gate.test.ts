@@ -109,7 +109,6 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     expect(JSON.parse(second.read(config))).toMatchObject({
       secure: true,
       datacenter: 'eu',
-      'mass-silence-grace': 600,
     });
     expect(['etc/manifest', secret, 'backups'].map((path) => second.access(path))).toEqual([
       'root 755',

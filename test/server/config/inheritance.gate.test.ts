@@ -21,7 +21,7 @@ const changed: Record<InheritedName, string> = {
   'heartbeat-interval': '2.5',
   'unhealthy-after': '8',
   'remove-after': '20',
-  'mass-silence-grace': '600',
+  'mass-silence-grace': '0',
   'ttl-min': '0.5',
   'ttl-max': '600',
   'validate-dependencies': 'true',

@@ -74,7 +74,7 @@ describe('the options of a member', () => {
       heartbeatIntervalSeconds: 10,
       unhealthyAfterSeconds: 30,
       removeAfterSeconds: 60,
-      massSilenceGraceSeconds: 0,
+      massSilenceGraceSeconds: 600,
       tickMs: 50,
       raftHeartbeatMs: 100,
       electionTimeoutMs: 500,
