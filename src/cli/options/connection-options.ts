@@ -4,6 +4,7 @@ import { warnFirst } from '../../client/calls/warnings.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
+import { wasSecured } from '../../server/config/security.ts';
 import { orUsageError } from '../terminal/exit-codes.ts';
 import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
 import { type OutputFormat, outputOption } from '../terminal/output.ts';
@@ -79,9 +80,10 @@ export function addAddressOptions(command: CommandWithHelp, needsAddress = (): b
     command.addOption(option.helpGroup(connectionHeading));
   }
   return addSecretOptions(command).hook('preAction', async (hooked) => {
-    // The default URL uses https if a CA is given, or if MANIFEST_SECURE is set, as in the container of a secured
-    // member.
-    const hasTls = hooked.opts().ca || process.env.MANIFEST_SECURE === 'true';
+    // The default URL uses https if a CA is given, or if the variables are those of a secured member, as in its container.
+    const { MANIFEST_SECURE, MANIFEST_DATA_DIR } = process.env;
+    const isSecured = MANIFEST_SECURE ? MANIFEST_SECURE === 'true' : MANIFEST_DATA_DIR && wasSecured(MANIFEST_DATA_DIR);
+    const hasTls = hooked.opts().ca || isSecured;
     if (hasTls && hooked.getOptionValueSource('url') === 'default') {
       hooked.setOptionValueWithSource('url', 'https://localhost:8500', 'default');
     }

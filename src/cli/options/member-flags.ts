@@ -77,8 +77,9 @@ export function optionsOfMembers({
   const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
   // For a command, these variables hold the user's own token, and not that of the member.
   const environment = { ...process.env, MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' };
+  const read = (sources: OptionSources): MemberOptions => readOptions({ ...sources, isForCaller: true });
   const optionsAt = (place: ServeFlags): MemberOptions =>
-    readWith(readOptions, { ...(config && { config }), clusterSecretFile, ...place }, environment);
+    readWith(read, { ...(config && { config }), clusterSecretFile, ...place }, environment);
   return [optionsAt({}), ...ofDev.map(optionsAt)];
 }
 

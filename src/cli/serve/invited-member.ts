@@ -77,9 +77,9 @@ export class InvitedMember {
     this.#flags = flags;
     // `setup` brings its own file, and leaves the serving to a unit.
     this.#optionsFrom = file ? memberOptionsFrom : ownOptionsFrom;
-    // `rejoin` is turned off for this validation, because it requires the peers, which only the invitation provides.
-    // `#redeem` stores the value that the operator gave.
-    this.#options = this.#optionsFrom({ ...flags, rejoin: 'false' });
+    // `rejoin` and `secure` are turned off for this validation, because they require options that only the invitation
+    // provides. `#redeem` stores the values that the operator gave.
+    this.#options = this.#optionsFrom({ ...flags, rejoin: 'false', secure: 'false' });
     this.config = file?.config ?? optionsFileIn(this.#options.dataDir);
     this.#write = (options) => (file ? file.write(options) : storeOptions(this.#options.dataDir, options));
     this.#joiningFile = join(this.#options.dataDir, 'joining');

@@ -12,6 +12,7 @@ import { readClusterSecretFile, secretFileIn } from '../../server/config/secret-
 import { createSecretFile } from '../../server/config/secret-writing.ts';
 import { needsClusterSecret } from '../../server/config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
+import { refuseChangeOfAccess } from '../../server/security/open-access.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
 import { systemClock } from '../../shared/base/runtime/system-facilities.ts';
 import { version } from '../../shared/base/runtime/version.ts';
@@ -88,6 +89,12 @@ export async function runMember(
  * @throws CommandError
  */
 async function withNewSecret(options: MemberOptions): Promise<MemberOptions> {
+  try {
+    // A refused member must leave its data directory as it is.
+    refuseChangeOfAccess(options);
+  } catch (error) {
+    throw explainStartFailure(error, [], options.host);
+  }
   const file = secretFileIn(options.dataDir);
   try {
     await makeDirectory(options.dataDir);

@@ -7,7 +7,7 @@ import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';
 import { renderPeers } from './peers.ts';
 import { idleFieldsOf, missingKeysOf } from './security/idle-fields.ts';
-import { anonymousOf, schemeOf } from './security.ts';
+import { schemeOf } from './security.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
 
@@ -104,15 +104,8 @@ function checkPeers({ peers, joins, nodeId, peerHost, peerPort }: MemberOptions)
 function checkAccess(options: MemberOptions): string[] {
   const { peers, host, authTokens, clusterSecrets } = options;
   const warnings: string[] = [];
-  const gaps = [
-    anonymousOf(options) !== 'none' && `anybody who can reach this member can ${anonymousOf(options)}`,
-    schemeOf(options) === 'http' && 'clients can use it without TLS',
-  ].filter((gap) => gap);
-  // An operator who has set `anonymous` and uses TLS has chosen the access on purpose, and needs no warning.
-  const isChosen = options.anonymous !== '' && schemeOf(options) === 'https';
-  if (gaps.length > 0 && !isChosen && !isLoopback(host)) {
-    const advice = options.secure || options.allowsPlaintext ? 'see' : 'set --secure true, as in';
-    warnings.push(`secure: ${gaps.join(', and ')}; ${advice} docs/access.md`);
+  if (options.secure && schemeOf(options) === 'http' && !isLoopback(host)) {
+    warnings.push('secure: clients can use this member without TLS, which exposes their tokens; see docs/access.md');
   }
   if (authTokens?.some((token) => token.length < shortestSafeToken)) {
     warnings.push('auth-token: too short, it could be guessed; create a random one with: openssl rand -hex 32');

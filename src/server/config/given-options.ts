@@ -12,6 +12,11 @@ export interface OptionSources extends Pick<FileUse, 'isServing'> {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The path of a JSON or YAML file. Without this field, the variable `MANIFEST_CONFIG` names the file. */
   readonly configFile?: string | undefined;
+  /**
+   * Whether a command reads the options to reach their member. The command does not see the member's own flags and
+   * variables, so the default of `secure` is the value with which the member last started.
+   */
+  readonly isForCaller?: boolean;
 }
 
 /** A value and where it came from, so that an error can quote the option as the user wrote it. */

@@ -19,6 +19,8 @@ export function inheritedOptionsOf(options: MemberOptions): NamedOptions {
     const written = typeof value === 'object' ? String(value) : value;
     if (String(written) !== fallback) inherited[name] = written;
   }
+  // `secure false` opens a new member on the network, so it is passed on only if it is the operator's choice of access.
+  if (!options.secure && (!options.isAccessChosen || options.anonymous !== '')) delete inherited.secure;
   // The certificate files stay on this machine, and the new member must not fall back to plaintext.
   if (options.tlsCert) inherited.tls = 'auto';
   return inherited;

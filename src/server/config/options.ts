@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { resolve, sep } from 'node:path';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
@@ -12,7 +13,14 @@ import { type OptionName, type OptionSpec, type OptionValues, optionTable } from
 import { type FileUse, foreignTargetProblem } from './owner-rights.ts';
 import { secretsOfRootMember } from './root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
-import { anonymousOf, needsClusterSecret, schemeOf } from './security.ts';
+import {
+  anonymousOf,
+  anonymousOptionFor,
+  isSecuredByDefault,
+  needsClusterSecret,
+  schemeOf,
+  wasSecured,
+} from './security.ts';
 
 export type { OptionSources } from './given-options.ts';
 export type { MemberOptions } from './member-options.ts';
@@ -46,7 +54,7 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const tokens = readSecretFile('auth-token-file', readTokenFile, withSecrets, problems, warnings);
   if (problems.length > 0) throw new OptionsError(problems);
   // Without problems every option has its value.
-  const options = assemble(values as OptionValues, tokens, secrets);
+  const options = assemble(values as OptionValues, tokens, secrets, sources);
   requireClusterSecret(options);
   requireSeparateToken(options);
   requireDnsNetworks(options);
@@ -141,6 +149,7 @@ function requireClusterSecret(options: MemberOptions): void {
     throw new OptionsError([
       'cluster-secret: secure, tls and anonymous need a cluster secret, from which the CA and the admin token are derived. Create it once, and give it to every member with --cluster-secret-file:\n' +
         '    chora-manifest secret --file cluster-secret',
+      ...noteOnDefault(options),
     ]);
   }
   if (clusterSecrets !== null || (!joins && (peers.size === 1 || isLoopback(peerHost)))) return;
@@ -165,7 +174,17 @@ function requireDnsNetworks(options: MemberOptions): void {
   if (options.dnsPort === null || options.dnsAllow !== '' || anonymousOf(options) !== 'none') return;
   throw new OptionsError([
     'dns-port: DNS has no tokens, and reads of this registry need one. Name the networks that may read with --dns-allow, such as 10.0.0.0/8, or omit dns-port',
+    ...noteOnDefault(options),
   ]);
+}
+
+/** Explains a requirement of `secure` to an operator who has not set that option. */
+function noteOnDefault(options: MemberOptions): string[] {
+  if (!isSecuredByDefault(options)) return [];
+  const open = anonymousOptionFor(anonymousOf({ ...options, secure: false }));
+  return [
+    `secure: is true by default, because this member listens beyond loopback (${options.host}). To serve everybody who can reach it instead, set ${open}`,
+  ];
 }
 
 /** The parsed value of each option, under the key that the table gives it. */
@@ -176,18 +195,26 @@ function assemble(
   values: OptionValues,
   tokensInFile: readonly string[] | null,
   secretsInFile: readonly string[] | null,
+  { isForCaller }: OptionSources,
 ): MemberOptions {
   const entries = optionTable.flatMap(({ name, key }) => (key === null ? [] : [[key, values[name]]]));
   const parsed: ValuesByKey = Object.fromEntries(entries);
   const { nodeId, host, peers, restPort, grpcPort, peerPort } = parsed;
   const reachableHost = isEveryInterface(host) ? 'localhost' : host;
   const restAddress = parsed.restAddress || `http://${addressOf(reachableHost, restPort)}`;
+  const isAccessChosen = parsed.secure !== null || parsed.anonymous !== '';
+  const isDefaultSecure = !isAccessChosen && !isLoopback(host);
+  const secure = parsed.secure ?? (isDefaultSecure && !(isForCaller && wasSecured(parsed.dataDir) === false));
+  const secretFile = resolve(values['cluster-secret-file'] || secretFileIn(parsed.dataDir));
   return {
     ...parsed,
+    secure,
+    isAccessChosen,
+    keepsSecretWithData: parsed.clusterSecrets === null && secretFile.startsWith(resolve(parsed.dataDir) + sep),
     peers: peers.size > 0 ? peers : new Map([[nodeId, addressOf(reachableHost, peerPort)]]),
     peerHost: parsed.peerHost || host,
     // An address from before the switch to TLS needs no change.
-    restAddress: restAddress.replace(/^http:/i, `${schemeOf(parsed)}:`),
+    restAddress: restAddress.replace(/^http:/i, `${schemeOf({ ...parsed, secure })}:`),
     grpcAddress: parsed.grpcAddress || addressOf(reachableHost, grpcPort),
     defaultEnvironment: parsed.defaultEnvironment || undefined,
     authTokens: tokensInFile ?? parsed.authTokens,

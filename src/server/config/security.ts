@@ -1,3 +1,4 @@
+import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import type { AnonymousRight } from '../../shared/model/access/token-service.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -28,6 +29,22 @@ export function ownUrlOf(options: MemberOptions): string {
 
 export function anonymousOf({ anonymous, secure, authTokens }: AccessOptions): AnonymousRight {
   return anonymous || (secure ? 'none' : authTokens ? 'read' : 'write');
+}
+
+/** Whether the member is secured only because it listens beyond loopback. */
+export function isSecuredByDefault({ secure, isAccessChosen }: MemberOptions): boolean {
+  return secure && !isAccessChosen;
+}
+
+/** Whether the member of a data directory had `secure` at its last start, or `undefined` if the directory does not say. */
+export function wasSecured(dataDir: string): boolean | undefined {
+  const recorded = forRestoreIn(dataDir);
+  return recorded && recorded.options?.secure === true;
+}
+
+/** The flag and the variable that let clients without a token do this much. */
+export function anonymousOptionFor(right: AnonymousRight): string {
+  return `--anonymous ${right} (MANIFEST_ANONYMOUS=${right})`;
 }
 
 /** Whether the options need the CA or the admin token, which are derived from the cluster secret. */

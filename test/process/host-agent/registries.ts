@@ -36,6 +36,7 @@ export const manifestWith = (...serverFlags: readonly string[]): Registry => ({
       env: {
         MANIFEST_NODE_ID: host.name,
         MANIFEST_HOST: host.address,
+        MANIFEST_SECURE: 'false',
         MANIFEST_CLUSTER_SECRET: clusterSecret,
         MANIFEST_PEERS: servers.map(({ name, address }) => `${name}=${address}:8503`).join(','),
       },

@@ -65,7 +65,6 @@ describe('what is allowed and deserves a warning', () => {
       { peers: three, host: '10.0.0.2', 'cluster-secret': secret },
       'node-id: this member is node-1, but it listens on 10.0.0.2:8503, which peers gives to node-2',
     ],
-    ['no token beyond loopback', { host: '0.0.0.0' }, '--secure true'],
     ['no cluster secret on loopback', { peers: three }, 'every process on this machine can act as a member'],
     ['an address that nobody else can reach', { host: '0.0.0.0' }, 'MANIFEST_REST_ADDRESS'],
     ['a token that can be guessed', { peers: three, 'auth-token': 'secret' }, 'openssl rand'],

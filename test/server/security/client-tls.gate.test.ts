@@ -131,10 +131,10 @@ test('files are read again, and the last pair stays while only one of them is ne
 });
 
 test.each([
-  [{}, 'anybody who can reach this member can write, and clients can use it without TLS; set --secure true'],
-  [{ 'auth-token': 'a-token-that-is-long-enough' }, 'can read, and clients can use it without TLS; set --secure true'],
-  [{ tls: 'auto' }, 'can write; set --secure true'],
-  [{ secure: 'true', 'allow-plaintext': 'true' }, 'secure: clients can use it without TLS; see'],
+  [{ tls: 'off' }, 'secure: clients can use this member without TLS'],
+  [{ secure: 'true', 'allow-plaintext': 'true' }, 'secure: clients can use this member without TLS'],
+  [{}, null],
+  [{ secure: 'false' }, null],
   [{ secure: 'true' }, null],
   [{ secure: 'true', anonymous: 'read' }, null],
   [{ host: '127.0.0.1' }, null],

@@ -1,43 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
-import { readOptions } from '../../../src/server/config/options.ts';
-import { serveMember } from '../../../src/server/serve-member.ts';
+import { expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../../agent/forward/bench.ts';
 import { run } from '../../cli/command-line.ts';
-import { clusterSecret, freePorts } from '../../harness/cluster.ts';
-
-type Flags = Readonly<Record<string, string>>;
+import { type Flags, peersOf, placeOf, serving, start } from './started-members.ts';
 
 const secure: Flags = { secure: 'true' };
 const withToken: Flags = { 'auth-token': 'shared-token-of-this-test-0123456789' };
-
-async function placeOf(id: string): Promise<Flags> {
-  const [rest, grpc, peer] = await freePorts(3);
-  const ports = { 'rest-port': `${rest}`, 'grpc-port': `${grpc}`, 'peer-port': `${peer}` };
-  return { 'node-id': id, 'data-dir': temporaryDirectory(), 'cluster-secret': clusterSecret, ...ports };
-}
-
-const peersOf = (...places: readonly Flags[]): Flags => ({
-  peers: places.map((place) => `${place['node-id']}=127.0.0.1:${place['peer-port']}`).join(),
-});
-
-async function start(...flags: readonly Flags[]) {
-  const lines: string[] = [];
-  const logger = pino({ level: 'debug' }, { write: (line) => void lines.push(line) });
-  const running = await serveMember(readOptions({ flags: Object.assign({}, ...flags), environment: {} }), logger);
-  let stopping: Promise<void> | undefined;
-  const stop = (): Promise<void> => (stopping ??= running.stop());
-  onTestFinished(stop);
-  return { ...running, stop, lines };
-}
-
-async function serving(...flags: readonly Flags[]): ReturnType<typeof start> {
-  const running = await start(...flags);
-  await vi.waitFor(() => running.member.registry.catchUp(), 30_000);
-  return running;
-}
 
 test.each([
   [secure, { secure: 'false' }, 'write'],

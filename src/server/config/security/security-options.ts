@@ -10,10 +10,11 @@ export const securityOptions = [
     key: 'secure',
     inheritance: 'inherited',
     section: 'Security',
-    schema: schema.trueOrFalse,
-    fallback: 'false',
+    schema: schema.optionalTrueOrFalse,
+    fallback: '',
     placeholder: 'true|false',
-    description: 'require TLS and a token from all clients; short for `--tls auto --anonymous none`',
+    description:
+      'require TLS and a token from all clients; short for `--tls auto --anonymous none`. Default: `true` if `--host` is not a loopback address and `--anonymous` is not set',
   },
   {
     name: 'anonymous',
@@ -88,7 +89,7 @@ export const securityOptions = [
     fallback: '',
     placeholder: 'TOKEN',
     description:
-      'shared token that may change every service. Anybody can write unless you set this option, `--secure` or `--anonymous`. Other users of this machine can see a command line, so prefer `--auth-token-file`',
+      'shared token that may change every service. Other users of this machine can see a command line, so prefer `--auth-token-file`',
     secret: true,
   },
   {

@@ -47,7 +47,7 @@ function afterDisturbance(disturb: (hosts: Hosts) => Promise<unknown>): Case['ru
     const caller = await network.addHost('caller');
     const url = `http://${registry.address}:8500`;
     const addresses = ['--host', '0.0.0.0', '--rest-address', url, '--grpc-address', `${registry.address}:8502`];
-    registry.start([process.execPath, fastProgram(), 'serve', '--data-dir', 'data', ...addresses]);
+    registry.start([process.execPath, fastProgram(), 'serve', '--data-dir', 'data', '--secure', 'false', ...addresses]);
     await until('the member', async () => (await caller.request('GET', `${url}/readyz`)).status === 200);
 
     const nameOf = (kind: string): string => kind.replace(/\W/, '-');
