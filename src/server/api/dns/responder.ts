@@ -2,6 +2,7 @@ import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { type Name, parseHost, parseName, reversedAddress, zones } from '../../../shared/listeners/dns-names.ts';
 import { encodeNameless, encodeRecord, type Query, type Response } from '../../../shared/listeners/dns-packets.ts';
+import { noLimitMs, outdatedLeaderError } from '../../../shared/model/leader-limit.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { keyOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { mayList } from '../access/limited-readers.ts';
@@ -127,7 +128,11 @@ class Lookup {
         // A hidden service is answered like an unknown name, and also at once while the cluster has no leader.
         const { readLimit } = this.#call.identity;
         if (readLimit && !mayList(readLimit, scope)) return null;
-        return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
+        return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value, stalenessMs }) => {
+          const answers = value as Answers;
+          if ((stalenessMs ?? 0) >= (answers?.leaderLimitMs ?? noLimitMs)) throw outdatedLeaderError();
+          return answers;
+        });
       }
       case 'node': {
         // A sync copies no nodes, so those of other regions have no names here.

@@ -1,4 +1,5 @@
 import { type Sliced, slice, sorting } from '../../../shared/base/slices.ts';
+import { leaderLimitMsOf } from '../../../shared/model/leader-limit.ts';
 import { preferenceOf } from '../../../shared/model/regions/nearest.ts';
 import type { Matcher } from '../../../shared/model/selector/selector.ts';
 import { type Choice, choiceOf, never, traffic } from '../../../shared/model/traffic.ts';
@@ -25,6 +26,8 @@ export interface XdsCandidate extends Endpoint {
   readonly registeredAtMs: number;
   /** The revision of the instance if it is `up`, and otherwise 0. */
   readonly upRevision: number;
+  /** The result of `leaderLimitMsOf`. */
+  readonly leaderLimitMs: number;
 }
 
 /** Endpoints that a client treats alike. xDS calls such a group a locality. */
@@ -68,7 +71,20 @@ export function* findingCandidates(
     // Among local instances, the client's region counts before the status, so their rank alone decides.
     const preference = datacenter === '' && condition.drain === null ? 0 : preferenceOf(condition, registration);
     const upRevision = status === 'up' ? revision : 0;
-    candidates.push({ host, port, choice, datacenter, preference, region, zone, weight, registeredAtMs, upRevision });
+    const leaderLimitMs = leaderLimitMsOf(instance);
+    candidates.push({
+      host,
+      port,
+      choice,
+      datacenter,
+      preference,
+      region,
+      zone,
+      weight,
+      registeredAtMs,
+      upRevision,
+      leaderLimitMs,
+    });
   }
   return candidates;
 }

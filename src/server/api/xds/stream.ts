@@ -199,6 +199,7 @@ class XdsStream {
       region: peer.region,
       zone: peer.zone,
       awaitsEachName: peer.isEnvoy,
+      fail: (error) => this.fail(error),
       invalidName: (name) => this.#report('invalidName', { resource: this.#shown(name) }),
       noEndpoints: (empty) => this.#explain(empty),
     });

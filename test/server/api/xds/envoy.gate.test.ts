@@ -77,7 +77,16 @@ test('endpoints have their weights, and one working endpoint in thousands keeps 
 test('a service in many regions has no priority above 128, which Envoy would reject', () => {
   const copies = Array.from({ length: 200 }, (_, port): XdsCandidate => {
     const place = { datacenter: `region-${port}`, preference: port + 1, region: '', zone: '' };
-    return { host: '10.0.0.1', port, choice: 1, weight: 100, registeredAtMs: 0, upRevision: 0, ...place };
+    return {
+      host: '10.0.0.1',
+      port,
+      choice: 1,
+      weight: 100,
+      registeredAtMs: 0,
+      leaderLimitMs: Infinity,
+      upRevision: 0,
+      ...place,
+    };
   });
   const priorities = inOneGo(grouping(copies, '')).map(({ priority }) => priority);
   expect(priorities).toEqual(copies.map(({ port }) => Math.min(port, 128)));

@@ -115,7 +115,16 @@ test('equal addresses are merged in any spelling, and instances without an IP ad
 });
 
 const candidate = (port: number, more: Partial<XdsCandidate>): XdsCandidate => ({
-  ...{ host: '10.0.0.1', port, choice: 1, region: '', weight: 100, registeredAtMs: 0, upRevision: 0 },
+  ...{
+    host: '10.0.0.1',
+    port,
+    choice: 1,
+    region: '',
+    weight: 100,
+    registeredAtMs: 0,
+    leaderLimitMs: Infinity,
+    upRevision: 0,
+  },
   ...{ datacenter: '', zone: '', preference: 0 },
   ...more,
 });
