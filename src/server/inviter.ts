@@ -20,6 +20,7 @@ import { isHostAndPort, nodeName } from './config/option-schemas.ts';
 import type { MemberOptions } from './config/options.ts';
 import { secretFileIn } from './config/secret-files.ts';
 import { newSecret, writeSecretFile } from './config/secret-writing.ts';
+import { refuseLosableSecret } from './security/founder-secret.ts';
 import { IssuedInvitations } from './security/issued-invitations.ts';
 
 const joinRequest = z.object({
@@ -58,20 +59,26 @@ export class Inviter {
   readonly #transport: GrpcTransport;
   readonly #logger: Logger;
   readonly #changed: (options: MemberOptions) => void;
+  readonly #needsDataDir: boolean;
   #options: MemberOptions;
   /** A single member without a cluster secret adopts this secret with its first invitation. */
   readonly #newSecret = newSecret();
   /** The names that this member has given to new members. The cluster may not know these names yet. */
   readonly #given = new Set<string>();
 
-  /** @param changed called when the member has got a cluster secret */
+  /**
+   * @param changed called when the member has got a cluster secret
+   * @param needsDataDir whether the member refuses to start after it has lost its data directory
+   */
   constructor(
     member: Member,
     transport: GrpcTransport,
     options: MemberOptions,
     logger: Logger,
     changed: (options: MemberOptions) => void,
+    needsDataDir = false,
   ) {
+    this.#needsDataDir = needsDataDir;
     this.#member = member;
     this.#transport = transport;
     this.#options = options;
@@ -120,6 +127,8 @@ export class Inviter {
         field: 'role',
       });
     }
+    // A replacement adds no risk, and must not wait for a restart of this member while another member is down.
+    if (replaces === undefined && !this.#needsDataDir) refuseLosableSecret(this.#options);
     const isSecretNew = this.#options.clusterSecrets === null;
     const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
     const name = this.#nextName();
