@@ -3,7 +3,8 @@
 #
 #   docker compose -f docker-compose.cluster.yml up --build
 #
-# With MANIFEST_SECURE=true, clients need TLS and a token.
+# This file opens the members to clients without TLS and tokens. Set MANIFEST_SECURE=true before you publish a port
+# beyond loopback.
 
 # No image name is shared: builds run at the same time, and the second to finish cannot take a name that the first has
 # just taken. Members get images of their own, from the same layers.

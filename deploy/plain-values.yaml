@@ -1,6 +1,7 @@
 # "npm run tool -- docs:kubernetes" generates docs/kubernetes.yaml from the chart with these values.
-# That file is older than the chart. Its installations must keep their behaviour when their owners apply it again.
 members:
-  secure: false
+  # kubectl would run the Jobs of Helm's hooks at once, as ordinary objects.
+  managedRollout: false
+  # Existing installations need these two values when their owners apply the file again.
   sharedToken: true
   mountServiceAccountToken: true

@@ -122,9 +122,6 @@ spec:
             # The member listens on all IPv6 and IPv4 addresses, or only on IPv4 if the node has no IPv6.
             - name: MANIFEST_HOST
               value: "::"
-            # With "true", clients need TLS and a token. The probes need neither.
-            - name: MANIFEST_SECURE
-              value: "false"
             # The certificate must have the names of the Service for clients.
             - name: MANIFEST_ALLOWED_HOSTS
               value: manifest,manifest.$(NAMESPACE),manifest.$(NAMESPACE).svc,manifest.$(NAMESPACE).svc.cluster.local

@@ -34,7 +34,7 @@ members:
   join: false
   # With true, Helm waits until the members are ready. An upgrade first checks the options, and then replaces one member
   # at a time. With false, an upgrade restarts no member. See "Upgrade, or change the template" in docs/kubernetes.md.
-  managedRollout: false
+  managedRollout: true
   # With true, clients need TLS and a token.
   secure: true
   # You create this Secret, with the key cluster-secret. The default is fullnameOverride, or the name of the release.

@@ -21,9 +21,9 @@ describe.skipIf(!helmPath)('the hooks of the chart (needs helm)', () => {
   }
   const jobsIn = (objects: ReturnType<typeof render>) => objects.filter(({ kind }) => kind === 'Job');
 
-  test('are on in the guide, and off by default, without members, and during a restore or recovery', () => {
-    expect(jobsIn(objectsIn(renderChart(valueSets['the defaults'])))).toHaveLength(2);
-    expect(jobsIn(render({}))).toEqual([]);
+  test('are on by default, and off on request, without members, and during a restore or recovery', () => {
+    expect(jobsIn(objectsIn(renderChart({})))).toHaveLength(2);
+    expect(jobsIn(render({ managedRollout: false }))).toEqual([]);
     const withoutMembers = {
       ...valueSets['the sync without members'],
       members: { enabled: false, managedRollout: true },
@@ -34,7 +34,9 @@ describe.skipIf(!helmPath)('the hooks of the chart (needs helm)', () => {
 
   test('change no other object, and run where the members run without counting as members', () => {
     const objects = render({ managedRollout: true });
-    expect(objects.filter(({ metadata }) => !/-(check|rollout)$/.test(metadata.name))).toEqual(render({}));
+    expect(objects.filter(({ metadata }) => !/-(check|rollout)$/.test(metadata.name))).toEqual(
+      render({ managedRollout: false }),
+    );
     const member = objects.find(({ kind }) => kind === 'StatefulSet').spec.template.spec;
     const { securityContext, imagePullSecrets, nodeSelector, tolerations } = member;
     expect(jobsIn(objects).map(({ metadata }) => metadata.annotations['helm.sh/hook'])).toEqual([

@@ -151,8 +151,9 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
   test('is secure by default', () => {
     const text = renderChart({});
     expect(readOptions({ flags: {}, environment: environmentOf(text) }).secure).toBe(true);
-    expect(text).not.toContain('MANIFEST_AUTH_TOKEN');
-    expect(text).toContain('automountServiceAccountToken: false');
+    const [{ spec }] = ofKind(text, 'StatefulSet');
+    expect(JSON.stringify(spec)).not.toContain('MANIFEST_AUTH_TOKEN');
+    expect(spec.template.spec.automountServiceAccountToken).toBe(false);
   });
 
   test('derives the options of a member from the release and the values', () => {
@@ -174,14 +175,17 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
   test('gives the sync only Roles if it has namespaces, and lets it write only where it imports', () => {
     const text = renderChart(valueSets['unusual values']);
     expect(ofKind(text, 'ClusterRole')).toEqual([]);
-    expect(ofKind(text, 'Role').map(({ metadata, rules }) => `${metadata.namespace}: ${rules[1].verbs}`)).toEqual([
+    const roles = ofKind(text, 'Role').filter(({ metadata }) => metadata.name !== 'manifest-rollout');
+    expect(roles.map(({ metadata, rules }) => `${metadata.namespace}: ${rules[1].verbs}`)).toEqual([
       'shop: list,watch,create,patch,delete',
       '123: list,watch',
       'no: list,watch,create,patch,delete',
     ]);
   });
 
-  const podsOf = (values: object) => objectsIn(renderChart(values)).flatMap(({ spec }) => spec?.template ?? []);
+  /** Returns the pods of the members and of the sync. `chart-hooks` tests those of the Jobs. */
+  const podsOf = (values: object) =>
+    objectsIn(renderChart(values)).flatMap(({ kind, spec }) => (kind === 'Job' ? [] : (spec?.template ?? [])));
 
   test('listens on both address families, unless the values name a host', () => {
     const hostsWith = (env: object) =>
@@ -226,8 +230,10 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(dns.spec.ports).toMatchObject(['UDP', 'TCP'].map((protocol) => ({ port: 8600, protocol })));
   });
 
-  test('prints the loop of the manual in its notes', () => {
-    const output = helm(['install', 'manifest', chartDirectory, '--namespace', 'default', '--dry-run=client']);
+  test('prints the loop of the manual in its notes if it manages no rollout', () => {
+    const output = helm(['install', 'manifest', chartDirectory, '--namespace', 'default', '--dry-run=client'], {
+      members: { managedRollout: false },
+    });
     expect(output).toContain(upgradeLoop.map((line) => `  ${line}`).join('\n'));
   });
 

@@ -60,7 +60,7 @@ test.each([
   }
 });
 
-test('a secured pod has its own name and those of the Service for its certificate', () => {
+test('a pod of kubernetes.yaml is secured by default, and has its own name and those of the Service for its certificate', () => {
   const resources = parseAllDocuments(read('docs/kubernetes.yaml')).map((each) => each.toJS());
   const [{ env }] = resources.find(({ kind }) => kind === 'StatefulSet').spec.template.spec.containers;
   const environment: Record<string, string> = { POD: 'manifest-0', NAMESPACE: 'shop', ...secret };
@@ -68,8 +68,8 @@ test('a secured pod has its own name and those of the Service for its certificat
     if (!value || name.endsWith('_FILE')) continue;
     environment[name] = value.replaceAll(/\$\((\w+)\)/g, (_all, other) => `${environment[other]}`);
   }
-  expect(environment.MANIFEST_SECURE).toBe('false');
-  const secured = readOptions({ flags: {}, environment: { ...environment, MANIFEST_SECURE: 'true' } });
+  const secured = readOptions({ flags: {}, environment });
+  expect(secured).toMatchObject({ secure: true, isAccessChosen: false });
   expect(secured.restAddress).toBe('https://manifest-0.manifest-members.shop.svc.cluster.local:8500');
   expect(hostNamesOf(secured)).toEqual(expect.arrayContaining(['manifest', 'manifest.shop.svc.cluster.local']));
 });

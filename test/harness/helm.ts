@@ -40,6 +40,9 @@ export function plainManifests(): string {
     .map((document) =>
       document.replaceAll(/^ +(helm\.sh\/chart|app\.kubernetes\.io\/(managed-by|version)): .*\n?/gm, '').trim(),
     )
+    // Members on the network are secured by default. Unlike the variable, the default refuses the data of an open
+    // installation, so applying this file again never locks out its clients.
+    .map((document) => document.replace(/^ +#.*\n +- name: MANIFEST_SECURE\n.*\n/m, ''))
     .filter((document) => document !== '');
   return `# A cluster of three members. See docs/kubernetes.md.
 # "npm run tool -- docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.

@@ -37,7 +37,8 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
   const strictly = '--validate=strict --warnings-as-errors --filename -';
   const install = (namespace: string, values: object) => {
     const cluster = ['--namespace', namespace, '--kubeconfig', kubernetes.kubeconfig];
-    return helm(['upgrade', '--install', 'manifest', chartDirectory, ...cluster], values);
+    // No kubelet runs the Jobs of the hooks here.
+    return helm(['upgrade', '--install', 'manifest', chartDirectory, '--no-hooks', ...cluster], values);
   };
   const memberPod = (namespace: string, i: number) =>
     eventually('a pod of the StatefulSet', () =>

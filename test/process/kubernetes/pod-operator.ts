@@ -29,11 +29,10 @@ const slowTimes = {
 
 /** Returns the values of the guide with DNS, and with members that fit on one small node. */
 export function guideValues() {
-  const { image, members } = parse(yamlUnder('Install'));
+  const { image } = parse(yamlUnder('Install'));
   return {
     image: { ...image, repository },
     members: {
-      ...members,
       antiAffinity: 'preferred',
       resources: { requests: { cpu: '50m', memory: '128Mi' } },
       env: { ...parse(yamlUnder('DNS')).members.env, ...(TEST_PODS === 'slow' && slowTimes) },

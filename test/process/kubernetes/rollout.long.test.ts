@@ -1,5 +1,5 @@
 /**
- * Helm installs and upgrades the chart with `members.managedRollout` in a real control plane. The scripts of its hooks
+ * Helm installs and upgrades the chart in a real control plane. The scripts of its hooks
  * run as processes, with the variables and the rights of their pods. The tests write the status of pods and Jobs.
  */
 
@@ -75,7 +75,7 @@ describe.skipIf(isKubernetesMissing())('a managed rollout with a real API server
 
     upgrade(members: object = {}, ...flags: string[]) {
       const file = join(kubernetes.directory, `${this.#namespace}.json`);
-      writeFileSync(file, JSON.stringify({ members: { managedRollout: true, ...members } }));
+      writeFileSync(file, JSON.stringify({ members }));
       return this.helm('upgrade', '--install', 'manifest', chartDirectory, '--values', file, ...flags);
     }
 

@@ -213,6 +213,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
     renameSync(join(root, 'hosts.new'), join(root, 'hosts'));
     cluster.startMember(i, {
       ...env,
+      // On loopback, the members need no TLS, but still the shared token for writes.
       MANIFEST_HOST: '127.0.0.1',
       MANIFEST_CLUSTER_SECRET: '',
       MANIFEST_DATA_DIR: join(cluster.directory, pod),
