@@ -65,7 +65,7 @@ test('a member that gets the inherited options has the same value of each', () =
 });
 
 test('defaults, secrets and the options of one member are not passed on', () => {
-  const flags = { 'auth-token': 'a-token-of-this-test', 'rest-port': '9500', host: '10.0.0.1', 'data-dir': '/data' };
+  const flags = { 'auth-token': 'a-token-of-this-test', 'rest-port': '9500', host: '127.0.0.2', 'data-dir': '/data' };
   expect(inheritedOptionsOf(optionsWith(flags))).toEqual({});
   const specs: readonly OptionSpec[] = optionTable;
   expect(specs.filter(({ secret, key, inheritance }) => (secret || !key) && inheritance === 'inherited')).toEqual([]);

@@ -136,7 +136,7 @@ describe('the options of a member', () => {
 
   it('advertise localhost when listening on every interface, and brackets around an IPv6 address', () => {
     expect(read({ flags: { host: '0.0.0.0' } })).toMatchObject({
-      restAddress: 'http://localhost:8500',
+      restAddress: 'https://localhost:8500',
       grpcAddress: 'localhost:8502',
     });
     expect(read({ flags: { host: '::1' } })).toMatchObject({
@@ -457,7 +457,7 @@ describe('a cluster secret', () => {
 
   it('is optional on loopback, and for a cluster of one', () => {
     expect(problemsOf({ flags: { peers } })).toEqual([]);
-    expect(problemsOf({ flags: { peers, host: '10.0.0.1', 'peer-host': '127.0.0.1' } })).toEqual([]);
+    expect(problemsOf({ flags: { peers, host: '10.0.0.1', 'peer-host': '127.0.0.1', secure: 'false' } })).toEqual([]);
     expect(problemsOf({ flags: { host: '0.0.0.0' } })).toEqual([]);
   });
 
