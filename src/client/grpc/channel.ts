@@ -8,6 +8,7 @@ import {
   Metadata,
   type MethodDefinition,
 } from '@grpc/grpc-js';
+import { isLoopback } from '../../shared/base/loopback.ts';
 import { trusting } from '../../shared/base/trust.ts';
 import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
 import {
@@ -23,6 +24,7 @@ import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { maxTimerMs } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
+import { PlaintextGuard } from '../calls/plaintext-guard.ts';
 import type { AbortableSockets } from './abortable-connections.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
@@ -80,6 +82,7 @@ export class Channel {
   #connection: Connection;
   /** Earlier connections that still have calls. */
   readonly #replaced = new Set<Connection>();
+  readonly #guard = new PlaintextGuard();
   #isClosed = false;
 
   constructor(address: string, ca?: CaSource, beforeDecoding?: BeforeDecoding) {
@@ -91,6 +94,33 @@ export class Channel {
 
   /** @param name the name of a method in the protobuf files */
   call<Response>(name: string, request: unknown, options: CallOptions = {}): Promise<Response> {
+    if (options.authToken === undefined || !this.#mustAskForTls) return this.#callNow(name, request, options);
+    const beganMs = performance.now();
+    return this.findRefusalOfPlaintext(options).then((refusal) => {
+      if (refusal) throw refusal;
+      const timeoutMs = options.timeoutMs && Math.max(1, Math.ceil(options.timeoutMs - (performance.now() - beganMs)));
+      return this.#callNow(name, request, { ...options, timeoutMs });
+    });
+  }
+
+  /** Returns why a token must not be sent, unless the connection has TLS, stays on this machine, or is served without TLS. */
+  async findRefusalOfPlaintext({ timeoutMs, signal }: CallOptions): Promise<RegistryError | null> {
+    if (!this.#mustAskForTls) return null;
+    const ask = (): Promise<RegistryError | null> =>
+      this.#callNow('Status', {}, { timeoutMs, signal }).then(() => null, refusalIn);
+    return this.#guard.findRefusal(ask, signal);
+  }
+
+  get #mustAskForTls(): boolean {
+    if (caIn(this.#ca) !== undefined || isLoopback(this.#address.replace(/:\d+$/, ''))) return false;
+    // A new connection can lead to a member that has restarted with other options.
+    const { client } = this.#connectionForCall();
+    if (!this.#isClosed && client.getChannel().getConnectivityState(false) !== connectivityState.READY)
+      this.#guard.forget();
+    return this.#guard.mustAsk;
+  }
+
+  #callNow<Response>(name: string, request: unknown, options: CallOptions): Promise<Response> {
     const { path, requestSerialize, responseDeserialize } = methods[name] as MethodDefinition<unknown, Response>;
     const { signal, timeoutMs } = options;
     const connection = this.#connectionForCall();
@@ -123,6 +153,12 @@ export class Channel {
   /** Ends without an error when the signal is aborted. */
   async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<StreamedEvent, void> {
     const { path, requestSerialize, responseDeserialize } = methods.Watch as MethodDefinition<unknown, WatchResponse>;
+    const refusal = options.authToken === undefined ? null : await this.findRefusalOfPlaintext(options);
+    if (refusal) {
+      await this.#replaceIfSilent(this.#connection);
+      if (options.signal?.aborted) return;
+      throw refusal;
+    }
     const metadata = metadataOf(options);
     const connection = this.#connectionForCall();
     const { client } = connection;
@@ -179,6 +215,14 @@ export class Channel {
     this.#trusted = caIn(this.#ca);
     return new Connection((sockets) => clientOf(this.#address, this.#trusted, sockets));
   }
+}
+
+/** Returns `null` if the error of a call without a token shows that the server serves calls without TLS. */
+function refusalIn(error: RegistryError): RegistryError | null {
+  // The call that has the token was not sent, so its outcome is known.
+  if (error.code === 'outcome_unknown') return new RegistryError('service_unavailable', error.message);
+  const isServed = ['unauthorized', 'forbidden', 'not_found'].includes(error.code);
+  return isServed && error.details?.required !== 'tls' ? null : error;
 }
 
 function clientOf(address: string, ca: string | undefined, sockets: AbortableSockets): Client {

@@ -1,9 +1,12 @@
+import { memoize } from '../../shared/base/memoize.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
 import { datesAdvice } from '../../shared/base/trust.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
 import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import { untrustedCodes } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
+import { crossesNetworkInClear, PlaintextGuard, servesPlaintext, tlsQuestion } from '../calls/plaintext-guard.ts';
 import { fetchTrusting } from './fetch-trusting.ts';
 
 export interface OutgoingRequest {
@@ -108,7 +111,52 @@ export async function request(url: string, rest: OutgoingRequest, options: Fetch
  */
 const uncached = { cache: 'no-store' } as const;
 
+/** The process remembers the answers of at least half of this many addresses. */
+const maxGuards = 1_000;
+
+const guardOf = memoize(new RecentMap<string, PlaintextGuard>(maxGuards), () => new PlaintextGuard());
+
 export function send(
+  url: string,
+  rest: OutgoingRequest,
+  options: FetchOptions,
+  signal: AbortSignal,
+): Promise<Response> {
+  return withGuardedToken(url, options, signal, () => sendNow(url, rest, options, signal));
+}
+
+/**
+ * Sends a request, unless its token would cross the network unencrypted to an address that requires TLS. In that case,
+ * the response to `tlsQuestion` takes the place of the request's response.
+ */
+export async function withGuardedToken(
+  url: string,
+  { authToken }: FetchOptions,
+  signal: AbortSignal,
+  sendRequest: () => Promise<Response>,
+): Promise<Response> {
+  if (authToken === undefined || !crossesNetworkInClear(url)) return sendRequest();
+  const guard = guardOf(url);
+  const refusal = await guard.findRefusal(() => askForTls(url, signal), signal);
+  if (refusal) return refusal;
+  try {
+    const response = await sendRequest();
+    if (response.status === 403) guard.forget();
+    return response;
+  } catch (error) {
+    if (!signal.aborted) guard.forget();
+    throw error;
+  }
+}
+
+async function askForTls(url: string, signal: AbortSignal): Promise<Response | null> {
+  const response = await sendNow(url, tlsQuestion, {}, signal);
+  const { status, headers } = response;
+  const text = await readText(response, signal);
+  return servesPlaintext(url, status, text, headers.get('location')) ? null : new Response(text, { status, headers });
+}
+
+function sendNow(
   url: string,
   { method, path, query, body, headers }: OutgoingRequest,
   { requestId, idempotencyKey, authToken, ca }: FetchOptions,

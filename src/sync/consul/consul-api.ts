@@ -2,7 +2,14 @@ import type { z } from 'zod';
 import { Ending } from '../../client/calls/ending.ts';
 import { caIn } from '../../client/calls/member.ts';
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
-import { type FetchOptions, failureOf, type OutgoingRequest, readText, send } from '../../client/rest/requests.ts';
+import {
+  type FetchOptions,
+  failureOf,
+  type OutgoingRequest,
+  readText,
+  send,
+  withGuardedToken,
+} from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { OriginError } from '../origin-error.ts';
 
@@ -105,7 +112,8 @@ function sendExactly(
   const headers = { 'content-type': 'application/json', ...(authToken && { authorization: `Bearer ${authToken}` }) };
   const sent = { method, signal, headers, body: body.text };
   const trusted = /^https:/i.test(url) && caIn(ca);
-  return trusted ? fetchTrusting(trusted, url + path, sent) : fetch(url + path, { ...sent, redirect: 'manual' });
+  if (trusted) return fetchTrusting(trusted, url + path, sent);
+  return withGuardedToken(url, options, signal, () => fetch(url + path, { ...sent, redirect: 'manual' }));
 }
 
 /** @returns `null` unless the response is a success with JSON that fits the schema */

@@ -26,7 +26,7 @@ class Address:
     @property
     def is_loopback(self) -> bool:
         host = self.host.lower()
-        return host == "::1" or host == "localhost" or host.endswith(".localhost") or host.startswith("127.")
+        return host == "::1" or host == "localhost" or host.endswith(".localhost") or bool(re.fullmatch(r"127\.[\d.]+", host))
 
     def __str__(self) -> str:
         host = f"[{self.host}]" if ":" in self.host else self.host

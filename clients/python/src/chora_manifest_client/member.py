@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, Callable, Dict, Mapping, Optional, Tuple, cast
+from typing import Any, Callable, Dict, Iterator, Mapping, Optional, Tuple, cast
 from urllib.parse import urlencode
 
+from . import clock
 from ._version import __version__
 from .address import Address
 from .arguments import plain
@@ -14,6 +16,7 @@ from .ca_file import Trust
 from .connections import Connections, HttpResponse, NoResponseError, NotHttpError, NotSentError, StaleConnectionError
 from .errors import ManifestError, UnauthorizedError, error_in, error_of
 from .event_stream import EventStream
+from .plaintext import PlaintextGuard
 
 #: Names and values of a query string.
 Query = Tuple[Tuple[str, str], ...]
@@ -75,6 +78,7 @@ class Member:
     def __init__(self, address: Address, trust: Trust = None) -> None:
         self.address = address
         self.connections = Connections(address, trust)
+        self._guard = PlaintextGuard(address, self.connections)
 
     def send(self, request: Request, headers: Mapping[str, str], limit_seconds: float) -> Response:
         """Raises ``ManifestError``, and ``StaleConnectionError`` if the same member should get the request once more."""
@@ -84,15 +88,34 @@ class Member:
             sent["Content-Type"] = "application/json"
         if request.idempotency_key is not None:
             sent["Idempotency-Key"] = request.idempotency_key
-        limit_seconds += request.wait_seconds
-        try:
+        with self._translating_failures(request_id):
+            limit_seconds = self._clear_token(request, headers, limit_seconds) + request.wait_seconds
             response = self.connections.exchange(request.method, request.target, sent, request.body, limit_seconds)
+        return self._read(request, response, request_id)
+
+    def _clear_token(self, request: Request, headers: Mapping[str, str], limit_seconds: float) -> float:
+        """Raises the error of the member if the token must not be sent without TLS. Returns the seconds that are left."""
+        deadline = clock.monotonic() + limit_seconds
+        while True:
+            with suppress(StaleConnectionError):
+                if refusal := self._guard.find_refusal(headers, _seconds_until(deadline)):
+                    self._read(request, refusal, headers.get("X-Request-Id", ""))
+                    raise not_a_registry(str(self.address))
+                return _seconds_until(deadline)
+
+    @contextmanager
+    def _translating_failures(self, request_id: str) -> Iterator[None]:
+        try:
+            yield
+        except StaleConnectionError:
+            self._guard.forget()
+            raise
         except (NotSentError, NoResponseError) as problem:
+            self._guard.forget()
             code = "service_unavailable" if isinstance(problem, NotSentError) else "outcome_unknown"
             raise error_of(code, f"{problem}.", request_id=request_id) from problem
         except NotHttpError as problem:
             raise error_of("not_found", f"{problem}.", request_id=request_id, retryable=False) from problem
-        return self._read(request, response, request_id)
 
     def status(self, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS) -> Dict[str, Any]:
         """The members of the cluster, as this one knows them."""
@@ -130,10 +153,9 @@ class Member:
             on_open: gets the stream before the request is sent, and closes it at the end.
         """
         request_id = headers.get("X-Request-Id", "")
-        try:
+        with self._translating_failures(request_id):
+            limit_seconds = self._clear_token(request, headers, limit_seconds)
             connection = self.connections.open(limit_seconds)
-        except NotSentError as problem:
-            raise error_of("service_unavailable", f"{problem}.", request_id=request_id) from problem
         stream = EventStream(self.address, connection)
         on_open(stream)
         try:
@@ -147,6 +169,8 @@ class Member:
 
     def _read(self, request: Request, response: HttpResponse, request_id: str) -> Response:
         status = response.status
+        if status == 403:
+            self._guard.forget()
         try:
             content = json.loads(response.body) if response.body else None
         except (ValueError, RecursionError):
@@ -159,6 +183,10 @@ class Member:
         # Only proxies send a date. It counts as one second.
         seconds = float(retry_after[:9]) if is_number else 1.0 if retry_after else None
         raise error_in(status, content, request_id, seconds, str(self.address))
+
+
+def _seconds_until(deadline: float) -> float:
+    return max(0.001, deadline - clock.monotonic())
 
 
 def _is_whole(request: Request, status: int, content: Any) -> bool:

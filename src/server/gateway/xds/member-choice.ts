@@ -2,6 +2,8 @@ import { randomInt } from 'node:crypto';
 import type { ClientHttp2Stream, OutgoingHttpHeaders } from 'node:http2';
 import type { Logger } from 'pino';
 import { type CaSource, caIn } from '../../../client/calls/member.ts';
+import { Channel } from '../../../client/grpc/channel.ts';
+import { memoize } from '../../../shared/base/memoize.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { MemberSession } from './member-session.ts';
 
@@ -20,6 +22,9 @@ export interface Upstream {
   readonly stream: ClientHttp2Stream;
 }
 
+/** A member has this long to say whether it requires TLS. */
+const tlsQuestionMs = 4_000;
+
 /** Sends all new xDS streams to one member, and changes to the next member when that member fails. */
 export class MemberChoice {
   readonly #options: MemberChoiceOptions;
@@ -28,6 +33,9 @@ export class MemberChoice {
   readonly #all = new Set<MemberSession>();
   /** The members whose failure was logged, and that have not accepted a stream since then. */
   readonly #reported = new Set<string>();
+  /** These channels only ask whether a member requires TLS, before a client's token is sent without it. */
+  readonly #channels = new Map<string, Channel>();
+  readonly #channelTo = memoize(this.#channels, (address: string) => new Channel(address));
   #position: number;
   #isClosed = false;
 
@@ -40,7 +48,7 @@ export class MemberChoice {
   /**
    * Opens a stream at the first member that responds. Unreachable members are skipped here, because a client whose
    * first stream fails also fails the calls that wait for it.
-   * @throws RegistryError `service_unavailable` if no member responds
+   * @throws RegistryError `service_unavailable` if no member responds, or `forbidden` if a member requires TLS
    */
   async open(headers: OutgoingHttpHeaders): Promise<Upstream> {
     const { endpoints } = this.#options;
@@ -50,18 +58,25 @@ export class MemberChoice {
       const address = endpoints[(first + failures) % endpoints.length] as string;
       const session = this.#sessionAt(address);
       await session.settled;
-      if (session.takesStreams) {
+      const refusal = session.takesStreams ? await this.#findRefusal(address, headers) : null;
+      if (refusal?.code === 'forbidden') throw refusal;
+      if (session.takesStreams && !refusal) {
         this.#reported.delete(address);
         return { address, session, stream: session.request(headers) };
       }
       // A connection that other streams have filled meanwhile is no failure of the member.
-      if (!session.isLost) continue;
+      if (!session.isLost && !refusal) continue;
       this.avoid(address);
       failures++;
     }
     throw new RegistryError('service_unavailable', 'The gateway reaches no member. Its log has the reasons.', {
       retryAfterSeconds: 1,
     });
+  }
+
+  async #findRefusal(address: string, { authorization }: OutgoingHttpHeaders): Promise<RegistryError | null> {
+    if (authorization === undefined || caIn(this.#options.ca) !== undefined) return null;
+    return this.#channelTo(address).findRefusalOfPlaintext({ timeoutMs: tlsQuestionMs });
   }
 
   /** Sends later streams to the next member, unless they already go to another member than this one. */
@@ -73,6 +88,7 @@ export class MemberChoice {
   close(): void {
     this.#isClosed = true;
     for (const session of this.#all) session.close();
+    for (const channel of this.#channels.values()) channel.close();
   }
 
   #sessionAt(address: string): MemberSession {
