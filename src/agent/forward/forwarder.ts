@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { tlsQuestion } from '../../client/calls/plaintext-guard.ts';
 import { environmentHeader, forwardingNodeHeader, lentTokenHeader } from '../../shared/listeners/agent-protocol.ts';
 import { hostedParameter } from '../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -97,6 +98,9 @@ export class Forwarder {
   }
 
   async #pass(request: HostRequest): Promise<Reply> {
+    // The question concerns the agent's own port, and a client needs the answer during an outage too.
+    if (request.kind.path === tlsQuestion.path && request.headers.accept === tlsQuestion.headers.accept)
+      return { status: 204, headers: {}, body: Buffer.alloc(0) };
     const { failover, environment: { ofServices } = {} } = this.#options;
     if (!ofServices) return failover.send(this.#planOf(request));
     if (!isClusterStatus(request)) return failover.send(this.#planOf(withHostEnvironment(request, ofServices)));
