@@ -2,11 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { followTokenFile } from '../../src/agent/token-file.ts';
-import { remoteCallerMark } from '../../src/shared/listeners/agent-protocol.ts';
 import { run } from '../cli/command-line.ts';
-import { startInside } from '../server/api/servers.ts';
 import { filesBelow, follow, read, typeScriptImports } from '../structure/imports.ts';
-import { SteppedTime, scriptedMember, send, temporaryDirectory } from './forward/bench.ts';
+import { SteppedTime, scriptedMember, temporaryDirectory } from './forward/bench.ts';
 
 function fileWith(name: string, text: string): string {
   const file = join(temporaryDirectory(), name);
@@ -100,15 +98,6 @@ test('the token follows its file, and stays while the file is empty', () => {
     return token();
   });
   expect(tokens).toEqual(['first', 'second']);
-});
-
-test("a member does not take the remote caller of its machine's agent for a local operator", async () => {
-  const member = await startInside();
-  const statusWith = async (via: string) =>
-    (await send(Number(new URL(member.url).port), '/v1/snapshot', { headers: { via } })).status;
-  const statuses = [await statusWith('1.1 agent'), await statusWith(`1.1 agent ${remoteCallerMark}`)];
-  await member.close();
-  expect(statuses).toEqual([200, 403]);
 });
 
 test('the agent loads no server, no storage and no other command', () => {

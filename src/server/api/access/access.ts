@@ -2,8 +2,8 @@ import { isIP } from 'node:net';
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import { isLoopback } from '../../../shared/base/loopback.ts';
 import { inNetworks, plainAddress } from '../../../shared/base/networks.ts';
-import { remoteCallerMark } from '../../../shared/listeners/agent-protocol.ts';
 import { HostCheck } from '../../../shared/listeners/host-check.ts';
+import { isLocalRequest } from '../../../shared/listeners/local-request.ts';
 import { type AnonymousRight, identityText, mayHoldSource } from '../../../shared/model/access/token-service.ts';
 import { mayChange } from '../../../shared/model/access/write-rights.ts';
 import type { Source } from '../../../shared/model/service.ts';
@@ -81,13 +81,20 @@ export class Access {
    * count.
    */
   sourceOf(caller: Caller, { kind }: Identity): Source {
-    const forwarded = caller.header('x-forwarded-for')?.split(',') ?? [];
+    const header = caller.header('x-forwarded-for');
+    const forwarded = header?.split(',') ?? [];
     let source = caller.socket.remoteAddress ?? '';
     while (forwarded.length > 0 && this.#isProxy(source)) {
       if (isIP(forwarded.at(-1)?.trim() ?? '') === 0) break;
       source = forwarded.pop()?.trim() ?? '';
     }
-    return { address: plainAddress(source), isProxy: forwarded.length > 0, hasToken: kind !== 'anonymous' };
+    const address = plainAddress(source);
+    // A proxy on this machine can name its client in another header. That client must not pass for a local one.
+    const isProxy =
+      header === undefined
+        ? isLoopback(address) && !isLocalRequest(caller, { allowsAgents: true })
+        : forwarded.length > 0;
+    return { address, isProxy, hasToken: kind !== 'anonymous' };
   }
 
   /** Returns why an identity is no longer valid, or `null` if it is valid. A valid result counts as a use of the token. */
@@ -182,14 +189,13 @@ export class Access {
     const { operator } = this.#options;
     if (operator?.clusterSecrets) throw needsAdminToken(caller);
     this.hosts.refuseForeign(caller.header('host'));
-    // A connection that was closed has no address.
-    const { remoteAddress = '', localAddress } = caller.socket;
-    const isOwnAddress = operator?.listensOnOneAddress && remoteAddress === localAddress;
-    const isLocal = isOwnAddress || isLoopback(remoteAddress.replace(/^::ffff:/i, ''));
-    if (isLocal && !caller.header('via')?.includes(remoteCallerMark)) return;
+    // On every interface, the member can be in a container whose published port makes remote callers use its own address.
+    const includes = ({ remoteAddress, localAddress }: Caller['socket']) =>
+      operator?.listensOnOneAddress === true && remoteAddress === localAddress;
+    if (isLocalRequest(caller, { includes })) return;
     throw new RegistryError(
       'forbidden',
-      'Without a cluster secret, this request is only allowed from the machine of the member.',
+      'Without a cluster secret, this request is only allowed from the machine of the member, and not through a proxy or a host agent. Send it directly to the member, or give the members a secret with --cluster-secret-file.',
     );
   }
 }
