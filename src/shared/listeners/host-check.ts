@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
 import { isIP } from 'node:net';
 import { isLoopback } from '../base/loopback.ts';
 import { RegistryError } from '../replicated/errors.ts';
+import { isViaAgent } from './agent-protocol.ts';
 
 const safeMethods: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -9,10 +10,9 @@ const safeMethods: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OP
  * Rejects web pages that reach the registry under a host name of their own (DNS rebinding). Browsers treat such a page as
  * one of the registry's own pages, but they send its name as `Host`, and `Origin` with every write.
  *
- * If the server listens on nothing but loopback, every request is checked, because a page in a local browser must not read from
- * the server either. Other servers are reached under names that nobody configured, such as those of containers. There, reads
- * and requests without `Origin` pass unchecked. The exception is a request that is allowed only because it comes from this
- * machine: it is always checked, because it could come from a local browser.
+ * If the server listens on nothing but loopback, every request is checked. Other servers are reached under names that nobody
+ * configured, such as those of containers, so they check only the requests of browsers. A request that is allowed only because
+ * it comes from this machine is always checked.
  */
 export class HostCheck {
   readonly #names: ReadonlySet<string>;
@@ -35,12 +35,11 @@ export class HostCheck {
   check({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
     // `Origin: null` is a page too, for instance one in a sandbox.
     const isWriteOfPage = headers.origin !== undefined && !safeMethods.has(method);
-    if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers.host);
+    if (isWriteOfPage || this.#isOnLoopback || needsAllowedName(headers)) this.refuseForeign(headers.host);
   }
 
   /**
-   * The stricter check for secrets. It refuses pages of all other origins, and checks the host name of every request
-   * from a browser. Other programs can still use any host name.
+   * The stricter check for secrets, which refuses pages of all other origins.
    * @throws RegistryError `forbidden`
    */
   refuseWebPages(headers: IncomingHttpHeaders): void {
@@ -54,10 +53,7 @@ export class HostCheck {
     }
     // A proxy can replace `Host`, so the name in the browser's address bar is checked too.
     this.refuseForeign(page);
-    // Over plain HTTP, a browser sends no `Sec-Fetch-*` header, but a page cannot remove `Accept-Language`. The `fetch` of
-    // Node.js sends that header too, but together with `Sec-Fetch-Mode`, which a page cannot add.
-    const isPlainBrowser = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
-    if (page !== undefined || site !== undefined || isPlainBrowser) this.refuseForeign(headers.host);
+    if (isFromBrowser(headers)) this.refuseForeign(headers.host);
   }
 
   /** @throws RegistryError `forbidden` */
@@ -74,6 +70,23 @@ export class HostCheck {
   #accepts(name: string): boolean {
     return isLoopback(name) || isIP(name) !== 0 || this.#names.has(name);
   }
+}
+
+export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
+  if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
+  // Over plain HTTP, a browser sends no `Sec-Fetch-*` header, but a page cannot remove `Accept-Language`. The `fetch` of
+  // Node.js sends that header too, but together with `Sec-Fetch-Mode`, which a page cannot add.
+  if (headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined) return true;
+  // PowerShell calls itself `Mozilla` too, but names no browser engine.
+  return /^Mozilla\/.* (AppleWebKit|Gecko)\//.test(headers['user-agent'] ?? '');
+}
+
+function needsAllowedName(headers: IncomingHttpHeaders): boolean {
+  if (!isFromBrowser(headers)) return false;
+  // An editor has an origin with a scheme of its own, which no web page can have.
+  if (/^(?!https?:)[\w+.-]+:/i.test(headers.origin ?? '')) return false;
+  // A host agent has checked the browser's `Host`, and replaced it by its name for this server. A page cannot set `Via`.
+  return !isViaAgent(headers.via ?? '');
 }
 
 /** Returns the host and port in `Origin`, or `null` unless the page has sent the request to its own origin. */

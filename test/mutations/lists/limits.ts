@@ -40,7 +40,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A web page under a name of its own can read from a member on loopback',
     file: 'src/shared/listeners/host-check.ts',
-    search: 'if (isWriteOfPage || this.#isOnLoopback)',
+    search: 'if (isWriteOfPage || this.#isOnLoopback || needsAllowedName(headers))',
     replacement: 'if (isWriteOfPage)',
     caughtBy: [{ test: 'test/server/api/host-check.gate.test.ts', named: 'rejects reads and writes under' }],
   },

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { request } from 'node:http';
+import { Agent, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { createRestServer } from '../../../src/server/api/rest/server.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { FakeRegistry } from './fake-registry.ts';
@@ -91,18 +91,23 @@ describe('a gateway that listens beyond loopback', () => {
     cluster: fake,
     authToken: null,
     passTokenOn: false,
+    allowedHosts: ['registry.example'],
     logger: pino({ level: 'silent' }),
   });
-  beforeEach(() => app.listen({ path: socketPath }));
-  afterEach(async () => {
+  beforeAll(() => app.listen({ path: socketPath }));
+  afterAll(async () => {
     await app.close();
     rmSync(folder, { recursive: true, force: true });
   });
 
-  const statusOf = (method: string, headers: Record<string, string>): Promise<number | undefined> =>
+  const statusOf = (
+    method: string,
+    headers: Record<string, string>,
+    path = method === 'GET' ? '/v1/services' : '/v1/services/none/none',
+  ): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
-      const path = method === 'GET' ? '/v1/services' : '/v1/services/none/none';
-      request({ socketPath, method, path, headers }, (response) => {
+      const agent = new Agent({ keepAlive: true });
+      request({ socketPath, method, path, headers, agent }, (response) => {
         response.resume();
         resolve(response.statusCode);
       })
@@ -116,5 +121,33 @@ describe('a gateway that listens beyond loopback', () => {
     expect(await statusOf('DELETE', { host: foreign, origin: `http://${foreign}` })).toBe(403);
     expect(await statusOf('DELETE', { host: foreign, origin: 'null' })).toBe(403);
     expect(await statusOf('DELETE', { host: '10.0.0.1:8500', origin: 'https://ui.example' })).toBe(404);
+  });
+
+  const chrome =
+    'Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36';
+  const browsers: readonly Record<string, string>[] = [
+    { 'user-agent': chrome },
+    { 'user-agent': 'curl/8.5.0', 'accept-language': '*' },
+    { 'sec-fetch-site': 'same-origin', 'sec-fetch-mode': 'cors' },
+    { origin: `http://${foreign}` },
+  ];
+
+  test.each(browsers)('rejects the reads of a browser with %o under a foreign name', async (headers) => {
+    for (const path of ['/v1/services', '/v1/services/billing', '/v1/history', '/metrics'])
+      expect(await statusOf('GET', { ...headers, host: foreign }, path), path).toBe(403);
+  });
+
+  test.each(browsers)('serves a browser with %o under an allowed name', async (headers) => {
+    for (const host of ['registry.example', '10.0.0.1:8500', '[fd00::1]:8500', 'localhost:8500'])
+      expect(await statusOf('GET', { ...headers, host }), host).toBe(200);
+  });
+
+  test.each<[string, Record<string, string>]>([
+    ['the fetch of Node.js', { 'accept-language': '*', 'sec-fetch-mode': 'cors', 'user-agent': 'node' }],
+    ['PowerShell', { 'user-agent': 'Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1' }],
+    ['an editor', { 'user-agent': chrome, origin: 'vscode-file://vscode-app' }],
+    ['a browser behind a host agent', { 'user-agent': chrome, via: '1.1 manifest-agent-0a1b2c3d' }],
+  ])('serves %s under any name', async (_who, headers) => {
+    expect(await statusOf('GET', { ...headers, host: 'node-1:8500' })).toBe(200);
   });
 });
