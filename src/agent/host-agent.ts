@@ -177,12 +177,16 @@ export class HostAgent {
     this.#forContainers?.start(this.httpPort);
   }
 
-  async #serve(request: HostRequest): Promise<Reply> {
+  async #serve(received: HostRequest): Promise<Reply> {
     await this.#starting;
+    const { default: ofPrograms, agent: ofAgent } = this.#config.tokens;
+    // An agent without a token has no rights to lend, so it treats all callers alike.
+    const isRemote = !received.isLocal && Boolean(this.#options.token?.() || ofPrograms || ofAgent);
+    const request = isRemote ? { ...received, token: received.token ?? '' } : received;
     const { method, kind, token, body, headers, signal } = request;
     if (kind.path.startsWith('/v1/agent/')) {
       const accept = headers.accept?.toString();
-      const asked = { method, path: kind.rawPath, query: kind.query, token, body, accept, signal };
+      const asked = { method, path: kind.rawPath, query: kind.query, token, isRemote, body, accept, signal };
       const isMetrics = kind.path === '/v1/agent/metrics';
       const own = await (isMetrics ? serveMetrics(this.#services, asked) : this.#services.handle(asked));
       if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };

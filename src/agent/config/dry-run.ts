@@ -10,11 +10,6 @@ import { kindOfCheck } from './definitions.ts';
 
 /** Describes a configuration for people. No text has a token, or the value of a setting that the agent does not read. */
 
-export interface ReportOptions {
-  /** Whether the agent has a token from its own options, which it adds to requests. */
-  readonly hasToken?: boolean;
-}
-
 /** A failed dry run ends with this line if only containers have problems. `setup` then goes on. */
 export const startsAnywayLine = 'The agent can start despite these problems with containers.';
 
@@ -30,7 +25,7 @@ function nodeNameProblems({ nodeName }: AgentConfig): readonly string[] {
 }
 
 /** Returns the report of `--dry-run`, which ends with a line break. */
-export function dryRunText(config: AgentConfig, options: ReportOptions = {}): string {
+export function dryRunText(config: AgentConfig): string {
   const api = apiText(config);
   const dns = listenerText('DNS', config.dnsAddresses, config.dnsPort);
   const lines = [
@@ -43,25 +38,15 @@ export function dryRunText(config: AgentConfig, options: ReportOptions = {}): st
     ...(config.serviceDefaults ?? []).map(defaultsLine),
     ...config.watches.map(({ path, args, file }) => `Watch: ${path} runs ${args[0]}, in ${basename(file)}`),
     ...(config.notNeeded.length > 0 ? [`Not needed: ${config.notNeeded.join(', ')}.`] : []),
-    ...problemLines(config, options),
+    ...problemLines(config),
   ];
   return lines.map((line) => `${printable(line)}\n`).join('');
 }
 
 /** Returns a line for each warning, and for each thing that does not work. A running agent logs these lines. */
-export function problemLines(config: AgentConfig, { hasToken = false }: ReportOptions = {}): readonly string[] {
+export function problemLines(config: AgentConfig): readonly string[] {
   const withPlace = (remark: Remark) => `${placeText(remark)}: ${remark.text}`;
   const warnings = config.warnings.map(withPlace);
-  const open = [
-    ...(config.httpPort === null ? [] : config.httpAddresses),
-    ...(config.tls?.ca ? [] : config.httpsAddresses),
-  ];
-  const exposed = [...new Set(open)].filter((address) => !isLoopback(address));
-  if (exposed.length > 0 && (hasToken || config.tokens.default)) {
-    warnings.push(
-      `The API listens on ${formatList(exposed)}, and the agent adds its token to requests that have none. So everybody who can reach that address gets the rights of the token. Set client_addr = "127.0.0.1" unless you want that.`,
-    );
-  }
   const owners = [...config.services, ...config.checks, ...config.watches];
   if (config.tokens.default || config.tokens.agent || owners.some(({ token }) => token)) {
     warnings.push('The files have tokens. Remove each token of Consul, or replace it with a token of Manifest.');

@@ -18,7 +18,7 @@ import type { MemberPool } from './member-pool.ts';
 import { withHostEnvironment } from './registrations.ts';
 import { type RequestKind, withParameter } from './request-kinds.ts';
 
-/** A request of a program on the host. Its `Host` and `Origin` have been checked. */
+/** A request of a program to the agent. Its `Host` and `Origin` have been checked. */
 export interface HostRequest {
   readonly method: string;
   readonly target: string;
@@ -26,8 +26,10 @@ export interface HostRequest {
   /** The headers to pass on. */
   readonly headers: OutgoingHttpHeaders;
   readonly body: Buffer;
-  /** The caller's own token. */
+  /** The caller's own token. An empty token stands for none, and the agent's token does not replace it. */
   readonly token: string | undefined;
+  /** Whether the caller is on this host, or in one of its containers. */
+  readonly isLocal: boolean;
   readonly isFromOwnPage: boolean;
   /** This signal is aborted when the caller has gone. */
   readonly signal: AbortSignal;

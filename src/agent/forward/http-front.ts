@@ -4,10 +4,9 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, ty
 import { Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type Duplex, duplexPair, pipeline } from 'node:stream';
-import { isLoopback } from '../../shared/base/loopback.ts';
-import { plainAddress } from '../../shared/base/networks.ts';
-import { remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
+import { agentNamePrefix, remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
 import { HostCheck } from '../../shared/listeners/host-check.ts';
+import { isLocalRequest } from '../../shared/listeners/local-request.ts';
 import { closeConnectionAfter, trustIntermediates } from '../../shared/listeners/node-internals.ts';
 import {
   headTooLongMessage,
@@ -23,6 +22,7 @@ import type { HostRequest } from './forwarder.ts';
 import { type AgentLimits, largeBytes } from './limits.ts';
 import type { Reply } from './member-connection.ts';
 import { kindOf, type RequestKind } from './request-kinds.ts';
+import { connectionsOfHost } from './this-host.ts';
 
 export interface HttpFrontOptions {
   serve(request: HostRequest): Promise<Reply>;
@@ -59,7 +59,8 @@ export class HttpFront {
   readonly #options: HttpFrontOptions;
   readonly #servers: Server[] = [];
   /** The agent's name in `Via`, by which it recognizes a request that has come back to it. */
-  readonly #name = `manifest-agent-${randomUUID().slice(0, 8)}`;
+  readonly #name = `${agentNamePrefix}${randomUUID().slice(0, 8)}`;
+  readonly #localScope = { includes: connectionsOfHost(), allowsAgents: true };
   readonly #open = { requests: new Set<ServerResponse>(), blockingQueries: new Set<ServerResponse>() };
   /** This includes connections in their handshake, which a server does not close itself. */
   readonly #secureSockets = new Set<Duplex>();
@@ -121,6 +122,7 @@ export class HttpFront {
     const [near, far] = duplexPair();
     near.once('close', () => far.destroy());
     far.once('close', () => near.destroy());
+    Object.assign(far, { remoteAddress: '127.0.0.1' });
     const hosts = new HostCheck([]);
     const server = createServer({ maxHeaderSize: maxHeadBytes });
     server.on('request', (request, response) => void this.#serve(hosts, request, response)).emit('connection', far);
@@ -154,7 +156,8 @@ export class HttpFront {
     response.once('close', end);
     try {
       const isFromOwnPage = checkCaller(hosts, request, kind);
-      const via = this.#viaOf(request);
+      const isLocal = isLocalRequest({ socket, header: (name) => request.headers[name]?.toString() }, this.#localScope);
+      const via = this.#viaOf(request, isLocal);
       this.#requireRoom(kind);
       open.add(response);
       // A long filter is kept as it was sent, decoded, and in the key of the remembered response.
@@ -164,7 +167,7 @@ export class HttpFront {
       const [headers, token] = [{ ...passed, via }, tokenIn(request.headers, kind)];
       // A write goes on without its caller, because a program can send its deregistration and exit.
       const signal = kind.isRead || kind.lane === 'blocking' ? gone.signal : new AbortController().signal;
-      const reply = await this.#holding({ method, target, kind, headers, body, token, isFromOwnPage, signal });
+      const reply = await this.#holding({ method, target, kind, headers, body, token, isLocal, isFromOwnPage, signal });
       if (!isOver && !reply.rest && reply.body.length > largeBytes) release = this.#holdLarge(reply.body);
       else hold(reply.body.length);
       send(response, reply, isOver);
@@ -204,7 +207,7 @@ export class HttpFront {
     }
   }
 
-  #viaOf({ url, headers, socket }: IncomingMessage): string {
+  #viaOf({ url, headers }: IncomingMessage, isLocal: boolean): string {
     if (!url?.startsWith('/')) {
       throw new RegistryError(
         'invalid_parameter',
@@ -216,7 +219,6 @@ export class HttpFront {
         'The request has come back to this agent. Set MANIFEST_URL of the agent to the members themselves.';
       throw new RegistryError('invalid_parameter', message);
     }
-    const isLocal = isLoopback(plainAddress(socket.remoteAddress ?? ''));
     return [headers.via ?? [], `1.1 ${this.#name}${isLocal ? '' : ` ${remoteCallerMark}`}`].flat().join(', ');
   }
 

@@ -100,6 +100,17 @@ export class Callers {
     );
   }
 
+  /** @throws RefusalError unless a member has confirmed that the token may change some service */
+  async requireWriter(token: string | undefined): Promise<void> {
+    const record = await this.#identityOf(token);
+    if (!record) throw new RefusalError(503, 'No member can check the rights of this caller now. Try again later.');
+    if (record.admin || record.node !== undefined || record.write.length > 0) return;
+    throw new RefusalError(
+      403,
+      'The agent lends its token only to programs on its own machine. Send a token that may write the service.',
+    );
+  }
+
   async #identityOf(sent: string | undefined): Promise<IdentityRecord | null> {
     // A token that is a part of a URL would keep the whole URL in memory.
     const token = sent && detached(sent);

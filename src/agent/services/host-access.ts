@@ -37,6 +37,16 @@ export class HostAccess {
     return service !== undefined && token === this.tokenOfOrigin(service);
   }
 
+  /**
+   * While no member responds, the agent accepts a new service with any token, and runs its checks. Only a local caller
+   * gets that trust.
+   * @throws RefusalError unless the caller owns a service here, or a member has confirmed that it may write
+   */
+  async requireWriter(caller: string | undefined): Promise<void> {
+    const keys = [nodeSlot, ...this.#host.inventory.record.services.map(({ id }) => id)];
+    if (!caller || !keys.some((key) => this.isOwner(caller, key))) await this.callers.requireWriter(caller);
+  }
+
   /** Why the members refuse the token that DNS queries and requests without a token get, if they do. */
   refusalOfDefaultToken(): Promise<RefusalError | null> {
     const token = this.#tokens.default;
@@ -60,7 +70,7 @@ export class HostAccess {
     return hidden.map(({ id }) => id).filter((id) => !this.isOwner(caller, id));
   }
 
-  /** A caller without a token gets the default token, but never `acl.tokens.agent`. An empty token stands for none. */
+  /** A local caller without a token gets the default token, but never `acl.tokens.agent`. An empty token stands for none. */
   tokenOfCaller(caller: string | undefined): string | undefined {
     const tokens = this.#tokens;
     return caller ?? tokens.default ?? (tokens.agent === undefined ? undefined : '');

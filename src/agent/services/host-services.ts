@@ -134,9 +134,11 @@ export class HostServices {
       }
       const rest = decoded(path.slice(endpoint.path.length + 1));
       if (endpoint.rest && rest === '') throw invalid(`Missing ${endpoint.rest}. Add it to the path.`);
-      return await endpoint.serve({ ...request, token: storable(request.token) }, rest);
+      const token = storable(request.token);
+      if (request.isRemote && endpoint.method === 'PUT') await this.#host.access.requireWriter(token);
+      return await endpoint.serve({ ...request, token }, rest);
     } catch (error) {
-      return errorResponse(await withoutHiddenServices(error, this.#host, request.token || undefined));
+      return errorResponse(await withoutHiddenServices(error, this.#host, request.token));
     }
   }
 }
@@ -151,7 +153,6 @@ function decoded(text: string): string {
 
 /** The token is stored and later sent in a header, so one that no header can carry is refused now. */
 function storable(token: string | undefined): string | undefined {
-  const given = token || undefined;
-  if (given === undefined || /^[ -~]{1,16384}$/.test(given)) return given;
+  if (token === undefined || /^[ -~]{0,16384}$/.test(token)) return token;
   throw new RefusalError(403, 'The token has a character that no token can have. Check that it was copied correctly.');
 }

@@ -13,8 +13,10 @@ export interface AgentRequest {
   /** The path as it was sent, with its percent escapes and without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** The caller's own token, as `tokenIn` finds it. The agent's token is not filled in. */
+  /** The caller's own token, as in `HostRequest`. The agent's token is not filled in. */
   readonly token?: string | undefined;
+  /** Whether the caller is on another machine, and so must prove its rights. */
+  readonly isRemote?: boolean;
   readonly body: Buffer;
   /** The header `Accept`, which chooses the format of `agent/health/service`. */
   readonly accept?: string | undefined;

@@ -60,7 +60,6 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   let warn = (text: string): void => void warnings.push(text);
   const environment = orUsageError('', () => readHostEnvironment(process.env, warn));
   const token = tokenOf(flags, (text) => warn(text));
-  const report = { hasToken: token !== undefined };
   const config = await loadConfig(flags).catch((error: unknown) => {
     throw error instanceof ConfigError ? usageError(error.message) : error;
   });
@@ -76,7 +75,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   if (flags.dryRun) {
     await checkStart(config, dataDirectory, createLogger('silent', {}, io)).catch(failStart);
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
-    io.write(dryRunText({ ...config, address }, report) + (await takeoverText(dataDirectory, config)));
+    io.write(dryRunText({ ...config, address }) + (await takeoverText(dataDirectory, config)));
     io.write(environmentText(environment));
     io.write(warnings.map((text) => `Warning: ${text}\n`).join(''));
     const found = containers && (await containerReport(containers.engine, { ...containers, nodeAddress: address }));
@@ -104,7 +103,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   );
   const withProblemsLogged = (read: AgentConfig) => {
     tls = read.tls ?? tls;
-    for (const line of problemLines(read, report)) log.warn(line);
+    for (const line of problemLines(read)) log.warn(line);
     return read;
   };
   log.info(

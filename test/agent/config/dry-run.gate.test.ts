@@ -77,14 +77,9 @@ it('names everything that would not work, and registers no service without its c
   ]);
 });
 
-it.each([
-  ['client_addr = "0.0.0.0"', false, false],
-  ['client_addr = "0.0.0.0"', true, true],
-  ['client_addr = "0.0.0.0" acl_token = "secret"', false, true],
-  ['client_addr = "0.0.0.0" addresses { http = "127.0.0.1" }', true, false],
-])('warns if other machines get the rights of the token: %s, own token %s', async (text, hasToken, warns) => {
-  const report = dryRunText(await configOf({ 'a.hcl': text }), { hasToken });
-  expect(report.includes('gets the rights of the token')).toBe(warns);
+it('prints no token of a file', async () => {
+  const report = dryRunText(await configOf({ 'a.hcl': 'acl_token = "secret"' }));
+  expect(report).toContain('The files have tokens');
   expect(report).not.toContain('secret');
 });
 
