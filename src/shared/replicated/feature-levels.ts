@@ -145,6 +145,8 @@ export const levelFor = {
   distinctHolders: 16,
   /** Snapshots store the claims of environments that outlast the instances of a service. */
   keptClaims: 16,
+  /** The drain of a node can have a separate minimum for each service, such as the one that a restart implies. */
+  serviceMinimums: 16,
 };
 
 /** Says for each capability whether a cluster has it. */
