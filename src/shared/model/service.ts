@@ -64,6 +64,8 @@ export interface Source {
   readonly address: string;
   /** True if the address belongs to a proxy whose report of the client's address is not trusted. */
   readonly isProxy: boolean;
+  /** The client that an untrusted proxy names. It separates ids and supplies a missing address, and grants no right. */
+  readonly machine?: string | undefined;
   readonly hasToken: boolean;
 }
 

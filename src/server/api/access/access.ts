@@ -15,6 +15,7 @@ import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf
 import { nameIn } from './grants.ts';
 import { type Identity, toIdentityRecord } from './identity.ts';
 import { reportRefusal } from './limited-readers.ts';
+import { namedClientOf } from './named-client.ts';
 
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
 export type Right = 'none' | 'read' | 'write' | 'write-keys' | 'backup' | 'admin';
@@ -94,7 +95,8 @@ export class Access {
       header === undefined
         ? isLoopback(address) && !isLocalRequest(caller, { allowsAgents: true })
         : forwarded.length > 0;
-    return { address, isProxy, hasToken: kind !== 'anonymous' };
+    const machine = this.#isProxy(caller.socket.remoteAddress ?? '') ? undefined : namedClientOf(caller);
+    return { address, isProxy, machine, hasToken: kind !== 'anonymous' };
   }
 
   /** Returns why an identity is no longer valid, or `null` if it is valid. A valid result counts as a use of the token. */

@@ -108,11 +108,28 @@ export function parseHostedNode(request: RestRequest): string | undefined {
   throw new RegistryError('invalid_parameter', `Invalid value for ?${hostedParameter}. Use the name of a node.`);
 }
 
+/** Returns the address of the caller's machine, also behind an untrusted proxy. It must not decide any right. */
+export function machineOf({ call }: RestRequest): string {
+  const { machine, address } = call.source;
+  return machine ?? address;
+}
+
+const withAgentOfProxy = new WeakSet<RestRequest>();
+
+/** Makes a request use the ids of its proxy, and not those of its own machine. */
+export function useAgentOfProxy(request: RestRequest): void {
+  withAgentOfProxy.add(request);
+}
+
 /**
- * Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback.
+ * Returns the agent within which the ids of a request are unique: its machine's address, or this member's name for loopback.
  * A host agent and the token of a node have the ids of their node in any cluster.
  */
-export function resolveAgent(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
+export function resolveAgent(
+  request: RestRequest,
+  { consulIds, nodeId }: CompatOptions,
+  machine = withAgentOfProxy.has(request) ? request.call.source.address : machineOf(request),
+): string {
   const node = parseHostedNode(request);
   if (node !== undefined) return node;
   const [named] = valuesOf(request, 'agent');
@@ -122,7 +139,7 @@ export function resolveAgent(request: RestRequest, { consulIds, nodeId }: Compat
   if (named && !/^[\w.:-]{1,253}$/.test(named)) {
     throw new RegistryError('invalid_parameter', 'Invalid value for ?agent. Use the address of the machine.');
   }
-  const address = named || request.call.source.address;
+  const address = named || machine;
   return isLoopback(address) ? nodeId : address;
 }
 

@@ -306,7 +306,7 @@ const describe = {
   'writes-rejected': ([id], problem: string) =>
     `${id} rejected writes in the last minute. ${problem} Send fewer writes, or give all members more memory (--max-old-space-size).`,
   'consul-id-shared': (_, id: string, endpoints: Ids, agent: string) =>
-    `Registrations of the Consul id ${JSON.stringify(id)} from ${agent} keep replacing each other, so only one of ${names(endpoints)} is listed at a time. If ${agent} is a proxy, let it send X-Forwarded-For and name it in trusted-proxies, or else give each replica its own id: see "Agents and ids" in docs/consul.md.`,
+    `Registrations of the Consul id ${JSON.stringify(id)} from ${agent} keep replacing each other, so only one of ${names(endpoints)} is listed at a time. If ${agent} is a proxy, let it send X-Forwarded-For, or else give each replica its own id: see "Agents and ids" in docs/consul.md.`,
   'consul-id-reused': (_, id: string, endpoints: Ids) =>
     `Registrations of the Consul id ${JSON.stringify(id)} keep replacing each other, so only one of ${names(endpoints)} is listed at a time. Give each replica its own id, because consul-ids is "cluster": see "Agents and ids" in docs/consul.md.`,
   'keys-almost-full': (_, percent: number) =>

@@ -78,19 +78,12 @@ test('each source address has its own ids, and is the default address', async ()
   ]);
 });
 
-test.each([
-  ['X-Forwarded-For of others does not count', {}, '127.0.0.1'],
-  [
-    'with consul-ids=cluster, all share their ids',
-    { 'trusted-proxies': '127.0.0.1', 'consul-ids': 'cluster' },
-    '10.0.0.2',
-  ],
-])('%s', async (_, flags, Address) => {
-  const own = await startSecured(flags);
+test('with consul-ids=cluster, all share their ids', async () => {
+  const own = await startSecured({ 'trusted-proxies': '127.0.0.1', 'consul-ids': 'cluster' });
   onTestFinished(() => own.stop());
   const token = await own.create('web', { write: ['web'] });
   await agentAt('10.0.0.2', token, own)('service/register', { Name: 'web' });
-  expect((await agentAt('10.0.0.3', token, own)('services')).body).toMatchObject({ web: { Address } });
+  expect((await agentAt('10.0.0.3', token, own)('services')).body).toMatchObject({ web: { Address: '10.0.0.2' } });
 });
 
 test('a token changes only the services of its environments', async () => {
