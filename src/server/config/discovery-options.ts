@@ -38,7 +38,7 @@ export const discoveryOptions = [
     fallback: '',
     placeholder: 'CIDR,…',
     description:
-      "networks of the proxies whose X-Forwarded-For header is trusted. The header identifies the client's machine for health checks and for Consul's ids",
+      "networks of the proxies whose X-Forwarded-For header is trusted. The header identifies the client's machine for health checks",
   },
   {
     name: 'dns-port',
