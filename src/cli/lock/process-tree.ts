@@ -46,6 +46,11 @@ export class ProcessTree {
     if (facts) this.#known.set(pid, facts.start);
   }
 
+  /** Sends a signal to all processes of the tree, and remembers them. The signal 0 only remembers them. */
+  signal(signal: NodeJS.Signals | 0): void {
+    if (process.platform !== 'win32') signalAll(this.#living(), signal);
+  }
+
   /**
    * Sends SIGKILL from `killAtMs` on, and resolves when no process of the tree runs any more.
    * @param isAsked whether the processes have got SIGTERM already. If not, they get it first
@@ -143,7 +148,7 @@ function exists(pid: number): boolean {
   }
 }
 
-function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
+function signalAll(pids: readonly number[], signal: NodeJS.Signals | 0): void {
   for (const pid of pids) {
     try {
       process.kill(pid, signal);

@@ -17,8 +17,7 @@ test('a running service survives the steps of "Replace a token" in docs/access.m
     MANIFEST_CA_FILE: 'ca.pem',
     MANIFEST_AUTH_TOKEN_FILE: 'token',
   };
-  const register =
-    'register billing --version 1.0.0 --interface REST=http://127.0.0.1:9 --keep-alive -- sleep 300'.split(' ');
+  const register = 'register billing --version 1.0.0 --interface CLI=billing --keep-alive -- sleep 300'.split(' ');
   const service = spawn(process.execPath, [fastProgram(), ...register], { cwd: directory, env, stdio: 'ignore' });
   onTestFinished(() => void service.kill('SIGTERM'));
   const steps = sectionOf('access.md', 'Replace a token');

@@ -7,8 +7,6 @@ import { type Address, formatAddress, isAddress, parseAddress } from '../../../c
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { takenIdError, takesForeignId } from '../../../shared/model/taken-ids.ts';
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
-import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
 import { longName } from '../../../shared/replicated/environment-names.ts';
 import { displacesPreview } from '../../../shared/replicated/environment-refusals.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -22,15 +20,17 @@ import {
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
-import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandEnded, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
-import { renderData } from '../../terminal/output.ts';
 import { within } from '../../terminal/stop-signals.ts';
 import { terminalUse } from '../locks/terminal-use.ts';
-import { accepting, accepts } from './accepting.ts';
+import { accepting } from './accepting.ts';
 import { ChildCommand, requireRunnable } from './child-command.ts';
 import { reportEarlyCrash } from './early-crash.ts';
+import { registerOnce } from './register-once.ts';
+import { type ServicePort, servicePortOf, untilPortOpens } from './service-port.ts';
+import { ServiceProcesses } from './service-processes.ts';
 
 /** A registry that does not respond delays the start of the service, and the exit of this process, by at most this time. */
 const registryGraceMs = 3_000;
@@ -108,7 +108,7 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
     .option('--keep-alive', 'run the command after -- and keep the instance registered while it runs')
     .option(
       '--ready-at <HOST:PORT>',
-      'with --keep-alive: register when your service accepts connections here, not before it starts',
+      'with --keep-alive: register when your service accepts connections here (default: the address of its interface, unless a check probes the service)',
     )
     .option(
       '--stop-signal <SIGNAL>',
@@ -128,7 +128,7 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
     )
     .option(
       '--remove-after <TIME>',
-      'time without a heartbeat after which the instance is removed; an instance with checks is removed only if a check has failed for this long (default: 60s)',
+      'time without a heartbeat after which the instance is removed; an instance with checks is removed only if a check has failed for this long (default: 60s, or 24h if only probes keep the instance registered)',
     )
     .option(
       '--permanent',
@@ -160,8 +160,8 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
   Start a service and keep it registered while it runs:
   $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --keep-alive -- node server.js
 
-  Start a service that needs some time until it accepts requests:
-  $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --ready-at localhost:9000 --keep-alive -- java -jar billing.jar
+  Start a service behind NAT, which listens on another port:
+  $ chora-manifest register billing --version 2.1.0 --interface REST=http://203.0.113.7:80 --ready-at localhost:9000 --keep-alive -- java -jar billing.jar
 
   Register once:
   $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --tag core
@@ -178,6 +178,7 @@ With --keep-alive:
   - Signals are forwarded to your service, and its exit code is returned (128 + N after signal N).
   - The history records the exit code or the signal with which your service ended.
   - Your service is deregistered before it receives SIGTERM or SIGINT, so that it can finish its requests.
+  - When your service has ended, the processes that it has started get the stop signal, and SIGKILL 30 s later.
   - With systemd, set KillMode=mixed. Otherwise, your service gets the signal twice.
   - If the registry is not available or rejects the registration, your service starts anyway. It is registered later.
   - If the registration has a mistake, your service does not start.
@@ -219,24 +220,7 @@ async function register(
     const kept = registration.candidate ? { ...registration, confirms_handover: false } : registration;
     return runRegistered(flags, kept, command, readyAt, stopSignal, io);
   }
-  const client = await clientFor(flags);
-  const result = await client.register(registration);
-  io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);
-  hint(io, `${outlookFor(registration, `${result.name}/${result.id}`)}\n`);
-}
-
-/**
- * Tells the user what will happen to an instance that was registered without `--keep-alive`, and so gets no heartbeats.
- */
-function outlookFor(registration: RegistrationBody, instance: string): string {
-  const { permanent, checks = [] } = registration;
-  if (needsHeartbeats(registration)) {
-    const result = permanent ? 'the instance is soon unhealthy' : 'the registry soon removes the instance';
-    return `This command sends no heartbeats, so ${result}. To keep it while your service runs, use --keep-alive.`;
-  }
-  const stays = permanent && !checks.some(({ remove_after }) => remove_after);
-  const end = stays ? `It stays until you deregister ${instance}.` : 'It is removed if a check keeps failing.';
-  return `${checks.length > 0 ? 'The members probe the instance, so it' : 'The instance'} needs no heartbeats. ${end}`;
+  return registerOnce(registration, flags, io);
 }
 
 function parseReadyAddress(text: string, keepAlive = false): Address {
@@ -270,9 +254,12 @@ async function runRegistered(
   const child = new ChildCommand(io.signals, terminalUse().isShared, stopSignal);
   try {
     const stopping = new AbortController();
-    const conditions = readyAt ? [whenReady(readyAt, stopping.signal, report)] : [];
+    // A `ttl` check only repeats the heartbeats of this process. Any other check holds traffic back until it passes.
+    const isUnprobed = (registration.checks ?? []).every(({ type }) => type === 'ttl');
+    const awaited = readyAt ?? (isUnprobed ? servicePortOf(registration) : undefined);
     const holder = await findHolder(flags, registration);
     if (holder && takesForeignId(complete, holder)) throw takenIdError(complete, holder);
+    const conditions = awaited ? [whenReady(awaited, stopping.signal, report)] : [];
     // An instance of a preview gives way at once.
     if (holder && !displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
       report(
@@ -282,11 +269,7 @@ async function runRegistered(
     }
     const ready = conditions.length > 0 ? Promise.all(conditions) : null;
     const registering = await startRegistration(client, registration, ready, stopping.signal, report);
-    // A `ttl` check only repeats the heartbeats of this process.
-    if ((registration.checks ?? []).every(({ type }) => type === 'ttl')) {
-      report(hangingNotice);
-      if (!readyAt) warnUnlessListening(registration, stopping.signal, report);
-    }
+    if (isUnprobed) report(hangingNotice);
     let ending: Promise<boolean> | undefined;
     const deregister = (exitCode?: number) => {
       ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
@@ -296,14 +279,19 @@ async function runRegistered(
     };
     // The instance is deregistered before the service gets a stop signal, because a stopping service accepts no new
     // requests.
-    const exitCode = await child.run(command, report, async () => {
+    const processes = new ServiceProcesses();
+    const beforeStop = async () => {
       const noticed = deregister().then(() => delay(noticeMs));
       await within(noticed, signalGraceMs);
-    });
+      processes.note(child.pid);
+    };
+    const running = child.run(command, report, beforeStop, { env: processes.env });
+    processes.note(child.pid);
+    const exitCode = await running;
     const reason = child.reasonForEnd(exitCode);
     const tellOfCrash = async (wasRegistered: boolean) => {
       if (wasRegistered || !isCrashReason(readReason(reason))) return;
-      await reportEarlyCrash(client, registration, readyAt, reason).catch((error: unknown) => {
+      await reportEarlyCrash(client, registration, awaited ?? null, reason).catch((error: unknown) => {
         const isTaken = error instanceof RegistryError && error.code === 'lease_mismatch';
         if (!isTaken) report(`could not report the crash of your service: ${problemOf(error)}`);
       });
@@ -313,6 +301,7 @@ async function runRegistered(
     // Closing the client ends the retries of a pending deregistration, so that its failure is reported.
     client.close();
     await ended;
+    await processes.end(stopSignal ?? 'SIGTERM', report);
     throw new CommandEnded(exitCode);
   } finally {
     child.release();
@@ -332,34 +321,26 @@ async function findHolder(flags: ConnectionFlags, { name, id }: RegistrationBody
   return instances[0];
 }
 
-async function whenReady(address: Address, stopping: AbortSignal, report: (text: string) => void): Promise<void> {
-  const text = `not registered yet: waiting until your service accepts connections at ${formatAddress(address)}`;
+/** Waits for the address of `--ready-at`, or for the service's own port. */
+async function whenReady(
+  address: Address | ServicePort,
+  stopping: AbortSignal,
+  report: (text: string) => void,
+): Promise<void> {
+  const shown = formatAddress(address);
+  const text = `not registered yet: waiting until your service accepts connections at ${shown}`;
   const notice = setTimeout(report, readyNoticeMs, text);
   try {
-    await accepting(address, stopping);
+    if (!('mayBeUdp' in address)) await accepting(address, stopping);
+    else if (!(await untilPortOpens(address, stopping))) {
+      report(
+        `warning: this machine cannot connect to ${shown}, so your service is registered although it may not be ready. ` +
+          'Check that address, or add --ready-at with the address on which your service listens',
+      );
+    }
   } finally {
     clearTimeout(notice);
   }
-}
-
-/** Tries the main address once, after `readyNoticeMs`. */
-function warnUnlessListening(
-  { interfaces, metadata }: RegistrationBody,
-  stopping: AbortSignal,
-  report: (text: string) => void,
-): void {
-  const main = endpointsOf(interfaces, metadata).find(
-    ({ type }) => !/^udp$/i.test(type) && !/^udp:/i.test(interfaces[type] ?? ''),
-  );
-  if (!main) return;
-  const address = formatAddress(main);
-  const warning =
-    `warning: your service accepts no connections at ${address} after ${readyNoticeMs / 1_000} s, but its heartbeats tell clients that it is up. ` +
-    `Check that address, or add --ready-at ${address} to register the service only when it listens`;
-  const timer = setTimeout(async () => {
-    if (!(await accepts(main)) && !stopping.aborted) report(warning);
-  }, readyNoticeMs).unref();
-  stopping.addEventListener('abort', () => clearTimeout(timer));
 }
 
 /**

@@ -1,6 +1,5 @@
 import { EventEmitter } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -187,27 +186,20 @@ describe('register --keep-alive', () => {
     expect(writes(registry).filter((write) => write === deregister)).toHaveLength(1);
   });
 
-  it.each([false, true])('warns after 10 s unless the service listens (listens: %s)', async (listens) => {
+  it('says after 10 s for which port it waits, and registers nothing', async () => {
     const [port] = await freePorts(1);
-    const { url } = await member();
+    const registry = await member();
     const signals = new EventEmitter();
-    const stop = vi.fn().mockImplementationOnce(() => signals.emit('SIGTERM'));
-    const service = createServer((socket) => socket.resume().on('close', stop));
-    if (listens) service.listen(port, '127.0.0.1');
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true });
-    onTestFinished(() => {
-      vi.useRealTimers();
-      service.close();
-    });
+    onTestFinished(() => void vi.useRealTimers());
     const skipWait = vi.fn().mockImplementationOnce(() => setImmediate(() => vi.advanceTimersByTime(10_000)));
     const onError = (text: string) => {
-      if (text.includes('registered a/a-1')) skipWait();
-      if (text.includes('accepts no connections')) stop();
+      skipWait();
+      if (text.includes(`accepts connections at 127.0.0.1:${port}`)) signals.emit('SIGTERM');
     };
-    const line = [...flags, '--interface', `REST=http://127.0.0.1:${port}`, '--url', url, '--', 'sleep', '20'];
-    const { code, err } = await run(line, { signals, onError });
-    expect(code).toBe(143);
-    expect(err.includes(`add --ready-at 127.0.0.1:${port}`)).toBe(!listens);
+    const line = [...flags, '--interface', `REST=http://127.0.0.1:${port}`, '--url', registry.url, '--', 'sleep', '20'];
+    expect((await run(line, { signals, onError })).code).toBe(143);
+    expect(writes(registry)).toEqual([]);
   });
 
   it.each([

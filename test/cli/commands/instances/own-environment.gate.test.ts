@@ -183,7 +183,8 @@ test("deregister --all ends a preview's claims, also on a service without any in
   const environment = 'pr-7-on-staging';
   const names = ['with-base', 'without-base'];
   await add('with-base', 'base', 'staging');
-  for (const name of names) await commandIn(environment, `register ${name} --id own ${flags} --keep-alive -- false`);
+  for (const name of names)
+    await commandIn(environment, `register ${name} --id own --version 1.0.0 --interface CLI=own --keep-alive -- false`);
   const waitFor = (name: string, timeout: string) => commandIn(environment, `wait ${name} --timeout ${timeout}`);
   const { code, err } = await waitFor('with-base', '0.1s');
   expect([code, err.includes(`${environment} claims it`)], err).toEqual([6, true]);

@@ -1,0 +1,56 @@
+/** `register` without `--keep-alive` sends one registration, which nothing repeats. */
+
+import { needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { RegistrationBody } from '../../../shared/replicated/records.ts';
+import { type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { renderData } from '../../terminal/output.ts';
+
+/** A probed instance may fail for this long before it is removed, because nothing would register it again. */
+const probedRemoveAfterSeconds = 86_400;
+
+const shortRemovalWarning =
+  'warning: this cluster does not allow --remove-after 24h, so its own default applies, and a short failure can remove ' +
+  'the instance for good. Set --remove-after to the longest time that the cluster allows, or add --permanent.\n';
+
+export async function registerOnce(
+  registration: RegistrationBody,
+  flags: ConnectionFlags,
+  io: CommandIo,
+): Promise<void> {
+  const client = await clientFor(flags);
+  const lasting = withLateRemoval(registration);
+  const result = await client.register(lasting).catch(async (error: unknown) => {
+    const isOfTtl = error instanceof RegistryError && (error.field === 'ttl' || error.field === 'ttl.remove_after');
+    if (lasting === registration || !isOfTtl) throw error;
+    const registered = await client.register(registration);
+    io.writeError(shortRemovalWarning);
+    return registered;
+  });
+  io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);
+  hint(io, `${outlookFor(registration, `${result.name}/${result.id}`)}\n`);
+}
+
+/** Returns the same object unless only probes keep the instance registered, and the user has chosen no time. */
+function withLateRemoval(registration: RegistrationBody): RegistrationBody {
+  const { permanent, checks, ttl = {} } = registration;
+  // A file can hold anything. The registry names the invalid field.
+  if (!Array.isArray(checks) || !checks.every(Boolean) || typeof ttl !== 'object') return registration;
+  if (permanent || needsHeartbeats(registration) || ttl?.remove_after !== undefined) return registration;
+  return { ...registration, ttl: { ...ttl, remove_after: probedRemoveAfterSeconds } };
+}
+
+/**
+ * Tells the user what will happen to an instance that was registered without `--keep-alive`, and so gets no heartbeats.
+ */
+function outlookFor(registration: RegistrationBody, instance: string): string {
+  const { permanent, checks = [] } = registration;
+  if (needsHeartbeats(registration)) {
+    const result = permanent ? 'the instance is soon unhealthy' : 'the registry soon removes the instance';
+    return `This command sends no heartbeats, so ${result}. To keep it while your service runs, use --keep-alive.`;
+  }
+  const stays = permanent && !checks.some(({ remove_after }) => remove_after);
+  const end = stays ? `It stays until you deregister ${instance}.` : 'It is removed if a check keeps failing.';
+  return `${checks.length > 0 ? 'The members probe the instance, so it' : 'The instance'} needs no heartbeats. ${end}`;
+}

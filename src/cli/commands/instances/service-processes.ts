@@ -1,0 +1,37 @@
+import { randomUUID } from 'node:crypto';
+import { machineMs, ProcessTree } from '../../lock/process-tree.ts';
+
+/** SIGKILL follows the stop signal after this time, which leaves room for the default grace of `serve`. */
+const graceMs = 30_000;
+
+/**
+ * The processes that the command of `register --keep-alive` has started, such as the program of a shell script. None may
+ * outlive the command, because it would keep the port, and respond in place of the next release.
+ */
+export class ServiceProcesses {
+  readonly #marker = randomUUID();
+  readonly #tree = new ProcessTree(this.#marker);
+
+  /** The command must start with this environment. The markers of outer commands stay, so that these find it too. */
+  get env(): NodeJS.ProcessEnv {
+    return {
+      ...process.env,
+      CHORA_MANIFEST_RUNS: [process.env.CHORA_MANIFEST_RUNS, this.#marker].filter(Boolean).join(),
+    };
+  }
+
+  /** Notes the descendants while the command still runs, because some of them cannot be found after its end. */
+  note(commandPid: number | undefined): void {
+    if (commandPid === undefined) return;
+    this.#tree.adopt(commandPid);
+    this.#tree.signal(0);
+  }
+
+  /** Resolves when all processes have ended. */
+  end(signal: NodeJS.Signals, report: (text: string) => void): Promise<void> {
+    this.#tree.signal(signal);
+    return this.#tree.end(machineMs() + graceMs, true, (pids) =>
+      report(`cannot end these processes of your service, and waits for them: ${pids.join(', ')}`),
+    );
+  }
+}
