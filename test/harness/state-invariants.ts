@@ -91,9 +91,15 @@ function assertLocks({ state, assert }: Inspection): void {
     if (lease.kind !== 'claim') continue;
     const lock = textOfLock(lease);
     const isDue = !locks.has(lock) && !isGrantingPaused;
+    const keepsOldGrant = !locks.has(lock) && lease.isRestored && lease.grant !== undefined;
     locks.add(lock);
-    assert((lease.grant !== undefined) === isDue, 'The oldest claim holds a lock, except during the pause', lease);
-    if (lease.revoked) assert(lease.grant !== undefined, 'Only the holder of a lock is revoked', lease);
+    assert(
+      (lease.grant !== undefined) === (keepsOldGrant || isDue),
+      'The oldest claim holds a lock, except during the pause',
+      lease,
+    );
+    if (lease.revoked && !lease.isRestored)
+      assert(lease.grant !== undefined, 'Only the holder of a lock is revoked', lease);
     assert(claims.find(lease) === lease, 'A claim is found by its id', lease);
   }
   assert(claims.used.claims === counts.claim && claims.used.locks === locks.size, 'Each claim has a lease', counts);

@@ -20,7 +20,6 @@ import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
-import { restorePauseMs } from '../../state/registry/locks/locks.ts';
 import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
@@ -99,6 +98,11 @@ export class RestoredMember {
         throw usageError(`${source}: ${(error as Error).message}`);
       }
     }
+  }
+
+  /** The folder for backups that the operator's options name. */
+  get backupDir(): string | undefined {
+    return this.#given.get('backup-dir')?.text;
   }
 
   /** A secret that no option names is found through the configuration, unless the operator has named its directory. */
@@ -266,7 +270,6 @@ export class RestoredMember {
       'Then run this once for each further member, and run the command that it prints on the machine of that member:\n',
       `  chora-manifest member invite --config ${config}\n`,
       'If all members have the same --peers in their own configuration, they need no invitation: start this member as usual, and the other members with empty data directories. The cluster then serves nothing until all of them run.',
-      `The new cluster ends all locks and sessions, and grants no lock for its first ${restorePauseMs / 1_000} s.`,
       'Do not start members with the data of the old cluster: if a majority of them runs, the old cluster continues. See docs/recovery.md.',
       ...warnings,
       '',

@@ -150,6 +150,11 @@ export async function readSnapshotFile(
   }
 }
 
+/** Reads and verifies only the first chunk of a snapshot file. @throws StorageDamagedError */
+export async function readFirstChunk(file: Pick<DataFile, 'read'>, path: string): Promise<Buffer> {
+  return (await readRecord(file, 0, path)).content;
+}
+
 /** Yields the bytes of a whole snapshot file, record by record. */
 export function* encodeSnapshotFile(
   meta: SnapshotMeta,

@@ -7,7 +7,7 @@ import { decodeMembership } from '../../consensus/raft/membership.ts';
 import { DurableStorage } from '../../consensus/storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../consensus/storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../../consensus/storage/files.ts';
-import { openGuarded, type ReadGuard } from '../../consensus/storage/guarded-file.ts';
+import { type GuardedFile, openGuarded, type ReadGuard } from '../../consensus/storage/guarded-file.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
 import { ReadOnlyFiles } from '../../consensus/storage/read-only-files.ts';
 import {
@@ -63,12 +63,16 @@ export interface BackupFile extends Pick<DataFile, 'read'> {
   readonly path: string;
 }
 
-export async function withFile<T>(path: string, use: (file: BackupFile) => Promise<T>, guard?: ReadGuard): Promise<T> {
+export async function withFile<T>(
+  path: string,
+  use: (file: BackupFile & Pick<GuardedFile, 'readAll'>) => Promise<T>,
+  guard?: ReadGuard,
+): Promise<T> {
   const handle = await openGuarded(path, guard).catch((error: Error) => {
     throw new BackupError(`The backup cannot be opened: ${error.message}`);
   });
   try {
-    return await use({ path, read: handle.read });
+    return await use({ path, read: handle.read, readAll: handle.readAll });
   } finally {
     await handle.close();
   }
@@ -80,8 +84,8 @@ export function readBackup(path: string): Promise<Backup> {
 }
 
 /** Whether the file begins with the header of a backup. That also holds for a truncated backup, or one from another release. */
-export function beginsLikeBackup(path: string): Promise<boolean> {
-  return withFile(path, async ({ read }) => Buffer.from(await read(0, 32)).includes('{"format":', 1));
+export function beginsLikeBackup(path: string, guard?: ReadGuard): Promise<boolean> {
+  return withFile(path, async ({ read }) => Buffer.from(await read(0, 32)).includes('{"format":', 1), guard);
 }
 
 /**
@@ -239,14 +243,19 @@ async function verifyContents(
   return backup;
 }
 
-export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
+/** @throws BackupError unless this release can restore the backup */
+export async function verifyForRestore(file: BackupFile): Promise<Backup> {
   const backup = await readBackupFile(file);
   if (backup.header.format > latestLevel) {
     throw new BackupError(
       `The backup has feature level ${backup.header.format}, and this release supports levels up to ${latestLevel}. Restore it with the release that the cluster ran, or with a later one.`,
     );
   }
-  await verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);
+  return verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);
+}
+
+export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
+  const backup = await verifyForRestore(file);
   const numbers = numbersOfRestore(backup.header, wallMs);
   const storage = await openUnused(files);
   try {
@@ -269,7 +278,7 @@ export async function backUpDirectory(directory: string, guard?: ReadGuard): Pro
     throw new BackupError(
       snapshot
         ? `${directory} has no file ${memberPath}, but it has a snapshot. To use it, name this file instead: ${join(directory, snapshotPath(snapshot))}`
-        : `There is no data of a cluster in ${directory}: it has no file ${memberPath}. If it contains backups, name one of them.`,
+        : `There is no data of a cluster in ${directory}: it has no file ${memberPath}.`,
     );
   }
   const storage = new DurableStorage(files);

@@ -10,6 +10,13 @@ import { BackupRoom, type DataDisk, NoRoomError, withoutLastGood } from './backu
 /** How often the schedule checks whether a backup is due, and so how soon it retries a failed backup. */
 const checkEveryMs = 10_000;
 
+/** How often the schedule looks for removals. This needs no disk. */
+const lookEveryMs = 1_000;
+
+/** The time between two extra backups is at least this multiple of the first one's duration, which bounds their load. */
+const restFactor = 20;
+const maxRestMs = 300_000;
+
 /** A backup takes this long only if its disk hangs, such as a network disk without its server. */
 const hangsAfterMs = 60_000;
 
@@ -26,6 +33,8 @@ export interface BackupSettings {
 export interface BackupSource {
   /** `null` while the member belongs to no cluster. */
   readonly clusterIdentity: string | null;
+  /** Grows whenever the state may have lost a token, a right, an invitation or a drain. */
+  readonly removals: number;
   backUp(): Promise<AsyncIterable<Uint8Array>>;
 }
 
@@ -33,6 +42,9 @@ export interface BackupSource {
  * Saves backups at an interval, and deletes the oldest ones. The names of the files are its only state, so a restart does
  * not postpone a backup. It deletes only those of its own member and cluster: a cluster that began empty by mistake must
  * not replace the backups that can undo this.
+ *
+ * Soon after a removal, it saves an extra backup, so that a restore does not revive what was removed. That file does not
+ * count among the regular backups, and the next backup of either kind replaces it.
  */
 export class BackupSchedule {
   readonly #source: BackupSource;
@@ -44,6 +56,9 @@ export class BackupSchedule {
   #cancel = () => {};
   #checking: Promise<void> = Promise.resolve();
   #newestMs = Number.NEGATIVE_INFINITY;
+  #savedRemovals = 0;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  #restsUntilMs = Number.NEGATIVE_INFINITY;
   #isFailing = false;
   #cannotSave = false;
   #keepsFewer = false;
@@ -76,11 +91,16 @@ export class BackupSchedule {
   }
 
   start(): void {
-    this.#checking = this.check().then(() => {
+    const everyMs = Math.min(checkEveryMs, this.#settings.backupEverySeconds * 1_000);
+    const isTime = this.#clock.monotonicMs() - this.#checkedAtMs >= everyMs || (this.#isExtraDue && !this.#isFailing);
+    this.#checking = (isTime ? this.check() : Promise.resolve()).then(() => {
       if (this.#stopping.signal.aborted) return;
-      const delayMs = Math.min(checkEveryMs, this.#settings.backupEverySeconds * 1_000);
-      this.#cancel = this.#clock.after(delayMs, () => this.start());
+      this.#cancel = this.#clock.after(Math.min(lookEveryMs, everyMs), () => this.start());
     });
+  }
+
+  get #isExtraDue(): boolean {
+    return this.#source.removals !== this.#savedRemovals && this.#clock.monotonicMs() >= this.#restsUntilMs;
   }
 
   /** Abandons a backup that is being saved. */
@@ -92,13 +112,14 @@ export class BackupSchedule {
 
   /** Saves a backup if one is due. Never rejects: the member serves without backups, too. */
   async check(): Promise<void> {
+    this.#checkedAtMs = this.#clock.monotonicMs();
     const identity = this.#source.clusterIdentity;
     if (identity === null) return;
     // A hanging disk is reported, but not tried again: each attempt would occupy one of the threads that the log needs.
     const hanging = new Error(`${this.#settings.backupDir} does not respond`);
     const cancel = this.#clock.after(hangsAfterMs, () => this.#report(hanging));
     try {
-      await this.#saveIfDue(`_${this.#settings.nodeId}_${identity.slice(0, 8)}.snapshot`);
+      await this.#saveIfDue(`_${this.#settings.nodeId}_${identity.slice(0, 8)}`);
       this.#isFailing = false;
       this.#cannotSave = false;
     } catch (error) {
@@ -115,12 +136,14 @@ export class BackupSchedule {
     this.#logger.warn({ reason: error.message }, 'cannot save a backup; retrying until it works');
   }
 
-  async #saveIfDue(ending: string): Promise<void> {
+  async #saveIfDue(owner: string): Promise<void> {
+    const [ending, extraEnding] = [`${owner}.snapshot`, `${owner}_extra.snapshot`];
     const { backupDir, backupEverySeconds, backupKeep } = this.#settings;
     await makeDirectory(backupDir);
     const files = await readdir(backupDir);
     const nowMs = this.#clock.wallMs();
-    const own = files.filter((name) => name.includes(ending) && !Number.isNaN(timeIn(name))).sort();
+    const isOwn = (name: string) => name.includes(ending) || name.includes(extraEnding);
+    const own = files.filter((name) => isOwn(name) && !Number.isNaN(timeIn(name))).sort();
     const complete = own.filter((name) => name.endsWith(ending));
     // Backups dated in the future count as the oldest. After a wrong clock, they would postpone all further backups.
     const past = complete.filter((name) => timeIn(name) <= nowMs);
@@ -133,14 +156,19 @@ export class BackupSchedule {
     const room = await this.#roomAmong(saved);
     // The data also grows between two backups.
     await room?.make(0);
-    if (!isDue) return;
+    const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
+    const name = `${time}${isDue ? ending : extraEnding}`;
+    const save = async () => {
+      await this.#save(pathOf(name), room);
+      for (const other of own) if (other.endsWith(extraEnding) && other !== name) await this.#remove(pathOf(other));
+    };
+    if (!isDue) return this.#isExtraDue ? save() : undefined;
 
     // An earlier attempt can have failed after it named its file. Such files must not pile up, or take the room of this one.
     const surplus =
       saved.size > backupKeep ? (await withoutLastGood([...saved])).slice(0, saved.size - backupKeep) : [];
     for (const file of surplus) if (await this.#remove(file)) saved.delete(file);
-    const name = `${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}${ending}`;
-    await this.#save(pathOf(name), room);
+    await save();
     this.#newestMs = timeIn(name);
     this.#keepsFewer = saved.size < Math.min(complete.length, backupKeep - 1);
     for (const file of [...saved, pathOf(name)].slice(0, -backupKeep)) await this.#remove(file);
@@ -178,9 +206,13 @@ export class BackupSchedule {
   async #save(file: string, room: BackupRoom | null): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     await room?.demand(nowMs < this.#skipped.untilMs ? this.#skipped.minBytes : 0);
+    const { removals } = this.#source;
     const parts = await this.#source.backUp();
+    const startMs = this.#clock.monotonicMs();
     try {
       const { sizeBytes } = await saveBackup(file, room?.fitting(parts) ?? parts, this.#stopping.signal);
+      this.#savedRemovals = removals;
+      this.#restsUntilMs = startMs + Math.min(restFactor * (this.#clock.monotonicMs() - startMs), maxRestMs);
       this.#logger.info({ file, sizeBytes }, 'saved a backup');
     } catch (error) {
       // The size is forgotten after one interval, because the state can shrink.

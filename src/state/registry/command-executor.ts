@@ -5,6 +5,7 @@ import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts'
 import { firstIndexAtFounding } from '../../shared/replicated/consul/indexes.ts';
 import { type Capabilities, capabilitiesAt, firstLevel } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { RevokeLockCommand } from '../../shared/replicated/locks/lease-commands.ts';
 import type {
   AlignRostersCommand,
   Command,
@@ -38,7 +39,7 @@ import { isIgnoredAt } from './legacy/ignored-commands.ts';
 import { checkLevel } from './levels.ts';
 import { LocalInstances } from './local-instances.ts';
 import { Elections } from './locks/elections.ts';
-import { Locks } from './locks/locks.ts';
+import { Locks, restorePauseMs } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
 import { NodeBoundary } from './node-boundary.ts';
 import { NodeInvitationTable } from './node-invitation-table.ts';
@@ -210,9 +211,10 @@ export class CommandExecutor<Reader = unknown> {
         return { type: 'done' };
       case 'transact-keys':
         return this.keys.execute(command, this.locks);
+      case 'revoke-lock':
+        return this.#revoke(command);
       case 'claim-lock':
       case 'release-claim':
-      case 'revoke-lock':
       case 'create-session':
       case 'destroy-session':
         return yield* this.locks.execute(command);
@@ -267,6 +269,15 @@ export class CommandExecutor<Reader = unknown> {
       this.nodeInvitations.endTokensOf(limit.node, command.actor, this.wallMs);
     }
     return result;
+  }
+
+  /** A lock of that name goes first, so that the revocation of a lock has no effect on an election. */
+  #revoke(command: RevokeLockCommand): CommandResult {
+    const lock = this.locks.claims.revoke(command);
+    if (lock || command.fencingToken !== undefined || !this.elections.endRestoredHandover(command))
+      return { type: 'revoked', lock };
+    const { name, environment } = command;
+    return { type: 'revoked', lock: { name, ...(environment && { environment }), waiting: 0, next: [] } };
   }
 
   #expect(command: ExpectCommand): CommandResult {
@@ -382,7 +393,7 @@ export class CommandExecutor<Reader = unknown> {
     // A restore sets the term of the backup to 0.
     if (this.term === 0 && this.entryIndex > 1 && this.has.locks) {
       yield* this.locks.pausing();
-      yield* this.elections.endingAll();
+      yield* this.elections.endingAll(this.has.restoredHolders ? restorePauseMs : Number.POSITIVE_INFINITY);
     }
     // A backup can be days old, so nothing is presumed about its instances.
     const presumes = this.term !== 0 && this.has.presumptions;

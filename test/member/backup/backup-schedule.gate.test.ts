@@ -23,13 +23,13 @@ const backUp = () => encodeBackup(emptyState(), processScheduler, membership, or
 let backupDir = '';
 let clock: HandClock;
 let warnings: string[];
-let source: { clusterIdentity: string | null; backUp: typeof backUp };
+let source: { clusterIdentity: string | null; removals: number; backUp: typeof backUp };
 
 beforeEach(() => {
   backupDir = mkdtempSync(join(tmpdir(), 'manifest-schedule-'));
   clock = new HandClock();
   warnings = [];
-  source = { clusterIdentity: origin.clusterIdentity, backUp };
+  source = { clusterIdentity: origin.clusterIdentity, removals: 0, backUp };
 });
 afterEach(() => rmSync(backupDir, { recursive: true }));
 
@@ -218,4 +218,24 @@ test('a full data disk does not affect the backups on another disk', async () =>
   disk.holds = async () => false;
   await schedule.check();
   expect(files()).toHaveLength(4);
+});
+
+test('a removal causes an extra backup, which neither displaces nor postpones the regular ones', async () => {
+  const schedule = newSchedule();
+  await checkHourly(schedule, 1);
+  await schedule.check();
+  const regular = files();
+  for (let minute = 0; minute < 3; minute++) {
+    clock.pause(60_000);
+    source.removals++;
+    await schedule.check();
+  }
+  const withExtra = files();
+  expect(withExtra).toEqual([...regular, expect.stringMatching(/Z_a_aaaaaaaa_extra\.snapshot$/)]);
+  clock.pause(60_000);
+  await schedule.check();
+  expect(files()).toEqual(withExtra);
+  clock.pause(hourMs - 4 * 60_000);
+  await schedule.check();
+  expect(files()).toEqual([regular[1], expect.stringMatching(/Z_a_aaaaaaaa\.snapshot$/)]);
 });

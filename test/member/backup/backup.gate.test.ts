@@ -120,10 +120,13 @@ test('an xDS client keeps its endpoints until an instance has shown itself to th
   expect(await stream.nextPorts()).toEqual({ returns: [[1, 2]] });
 });
 
-test('a restored cluster ends the locks of the backup, and grants the next lock only after 30 s', async () => {
+test.each([
+  [15, 30],
+  [45, 45],
+])('after a restore, a lock that was held with a ttl of %i s is granted after %i s', async (ttl, seconds) => {
   const claimOf = (owner: string) => ({ name: 'report', claim_id: owner.padEnd(16, '_'), owner, ttl: 600 });
   await cluster.start();
-  await cluster.member('a').locks.claim(claimOf('saved'));
+  await cluster.member('a').locks.claim({ ...claimOf('saved'), ttl });
   await save(await cluster.member('a').backUp());
   const lost = await cluster.member('a').locks.claim({ ...claimOf('lost'), name: 'other' });
   await cluster.stop();
@@ -134,11 +137,15 @@ test('a restored cluster ends the locks of the backup, and grants the next lock 
   onTestFinished(() => clock.during(restored.stop(), 'the stop'));
   const { locks } = restored.member('c');
   const next = claimOf('next');
-  expect(await clock.during(locks.claim(next), 'the claim')).toMatchObject({ state: 'waiting', ahead: 0 });
+  expect(await clock.during(locks.claim(next), 'the claim')).toMatchObject({ state: 'waiting' });
   const { name, claim_id } = next;
-  const granted = await clock.during(locks.awaitClaim({ name, claim_id, wait_seconds: 50 }), 'the grant', 40_000);
+  const granted = await clock.during(
+    locks.awaitClaim({ name, claim_id, wait_seconds: 50 }),
+    'the grant',
+    (seconds + 10) * 1_000,
+  );
   expect(granted.fencing_token).toBeGreaterThan(lost.fencing_token ?? Number.NaN);
-  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(30_000);
+  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(seconds * 1_000);
 });
 
 test('a restored cluster keeps the audit and the limits of tokens', async () => {
@@ -199,16 +206,18 @@ test('the command names the directory, which is not the one of the member if --d
   const data = join(directory, 'data');
   const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data]);
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
+  expect(err).toContain(
+    'All locks, sessions and leaderships have ended. The cluster grants no lock for its first 30 s',
+  );
 });
 
-test('a recovery from a data directory mentions no backup, and reports that locks and sessions end', async () => {
+test('a recovery from a data directory mentions no backup', async () => {
   await cluster.start();
   await save(await cluster.member('a').backUp());
   const [old, data] = [join(directory, 'old'), join(directory, 'data')];
   await run(['snapshot', 'restore', file, '--data-dir', data]);
   const steps = await new RestoredMember(data, {}, old).store(await readBackup(file));
   expect(steps).toContain(`The recovered data is in the new data directory ${data}. Now start the member`);
-  expect(steps).toContain('ends all locks and sessions, and grants no lock for its first 30 s');
 });
 
 test('a restore ignores a configuration that links into the emptied data directory, and no other missing one', async () => {
@@ -543,4 +552,17 @@ test('a restore keeps the keys, and no index goes back, although writes after th
     expect(entries).toMatchObject([{ flags, modifyIndex: index, createIndex: lost.entries[0]?.createIndex }]);
     expect(value.equals(entries[0]?.value ?? Buffer.alloc(0))).toBe(true);
   }
+});
+
+test('each member counts the end of a drain as a removal, but neither its beginning nor a registration', async () => {
+  await cluster.start();
+  const [writer, other] = [cluster.member('a').registry, cluster.member('b')];
+  const key = { name: 'svc', id: 'one' };
+  await writer.register(record('one'));
+  await writer.setMaintenance({ ...key, draining: true });
+  await listOf(other);
+  expect(other.removals).toBe(0);
+  await writer.deregister(key);
+  await listOf(other);
+  expect(other.removals).toBe(1);
 });

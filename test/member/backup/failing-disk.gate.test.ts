@@ -53,7 +53,11 @@ vi.mock('node:fs', async (original) => {
 });
 
 const origin = { clusterId: 'test', clusterIdentity: 'aaaaaaaa0000' };
-const source = { ...origin, backUp: () => encodeBackup(emptyState(), processScheduler, membership, origin) };
+const source = {
+  ...origin,
+  removals: 0,
+  backUp: () => encodeBackup(emptyState(), processScheduler, membership, origin),
+};
 const partial = '20200101T000000Z_a_aaaaaaaa.snapshot.0123456789ab';
 
 let root = '';

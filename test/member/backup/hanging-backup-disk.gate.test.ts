@@ -17,7 +17,7 @@ test('a backup directory that does not respond is reported, and does not block t
   const clock = new HandClock();
   const warnings: string[] = [];
   const schedule = new BackupSchedule(
-    { clusterIdentity: 'aaaaaaaa', backUp: vi.fn() },
+    { clusterIdentity: 'aaaaaaaa', removals: 0, backUp: vi.fn() },
     { nodeId: 'a', backupDir: '/backups', backupEverySeconds: 3_600, backupKeep: 2 },
     clock,
     pino({ level: 'warn' }, { write: (line) => warnings.push(JSON.parse(line).reason) }),

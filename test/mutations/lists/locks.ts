@@ -51,7 +51,7 @@ export const lockMutations: readonly Mutation[] = [
     problem: null,
     title: 'The keys of a session that has ended can be locked again without the lock delay',
     file: 'src/state/registry/locks/session-table.ts',
-    search: 'delayMs > 0 ? this.#counters.leaseMs + delayMs : null',
+    search: 'delayMs > 0 ? { untilMs: atLeaseMs + delayMs, ...(isRestored && { isRestored }) } : null',
     replacement: 'null',
     caughtBy: [{ test: 'test/server/api/consul/sessions.gate.test.ts', named: 'leave a lock delay' }],
   },

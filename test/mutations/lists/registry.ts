@@ -303,8 +303,8 @@ export const registryMutations: readonly Mutation[] = [
     title: 'A backup with a damaged record is restored',
     file: 'src/member/backup/backup-files.ts',
     search: // biome-ignore lint/suspicious/noTemplateCurlyInString: This is a quote of the source.
-      '  await verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);\n',
-    replacement: '',
+      '  return verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);\n',
+    replacement: 'return backup;',
     caughtBy: [{ test: 'test/member/backup/later-release.gate.test.ts' }],
   },
   {

@@ -1,27 +1,21 @@
-import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, lstatSync, realpathSync, renameSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { Argument } from 'commander';
-import { reasonsOf } from '../../../consensus/storage/failures.ts';
-import { DiskFiles } from '../../../consensus/storage/files.ts';
-import { makeDirectory, privateUmask } from '../../../consensus/storage/make-directory.ts';
-import { StorageFailedError, StorageLockedError } from '../../../consensus/storage/storage.ts';
+import { privateUmask } from '../../../consensus/storage/make-directory.ts';
+import { StorageLockedError } from '../../../consensus/storage/storage.ts';
 import {
   type Backup,
-  type BackupFile,
-  backUpDirectory,
   beginsLikeBackup,
   readBackup,
   requireUnused,
-  restoreBackup,
-  restoreInto,
   saveBackup,
   UsedDirectoryError,
-  withFile,
+  verifyForRestore,
 } from '../../../member/backup/backup-files.ts';
+import { isDataDirectory, isDirectory, readDirectory } from '../../../member/backup/restore-source.ts';
 import { optionTable } from '../../../server/config/option-table.ts';
 import { ownerGuard } from '../../../server/config/owner-rights.ts';
-import { creatingFile, writingAsOwner } from '../../../server/config/owner-writes.ts';
+import { creatingFile } from '../../../server/config/owner-writes.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { shellWord } from '../../../shared/base/text/shell-word.ts';
@@ -29,6 +23,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
+import { differencesOf, readSource, refusePipe, writeRestore } from '../../serve/restore.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
@@ -83,7 +78,10 @@ export function addSnapshotCommand(program: CommandWithHelp, io: CommandIo): voi
   addOperatorOptions(
     command
       .addArgument(new Argument('<ACTION>', 'what to do').choices(actions))
-      .argument('<FILE>', 'the backup; inspect and restore also accept the data directory of a stopped member')
+      .argument(
+        '<FILE>',
+        'the backup; inspect and restore also accept the data directory of a stopped member, and restore a folder of backups',
+      )
       .summary('back up the registry, check a backup, or restore it')
       .description(
         'save     writes a backup of the running registry to FILE\n' +
@@ -151,10 +149,7 @@ For all steps, see "Recover from a lost majority" in docs/recovery.md.
 
 async function runAndReport(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<void> {
   try {
-    const member =
-      action === 'restore' ? new RestoredMember(dataDirFrom(flags), flags, isDirectory(file) ? file : null) : null;
-    const backup = await run(action, file, flags, io);
-    const nextSteps = await member?.store(backup);
+    const { backup, nextSteps } = await run(action, file, flags, io);
     const summary = summaryOf(backup);
     io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
     // The next steps are printed even without a terminal. They name the data directory, which is the only sign of a
@@ -169,15 +164,6 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
     if (error instanceof UsedDirectoryError) {
       const command = commandAfterMove(file, flags, error.owner);
       throw new CommandError(error.message, exitCodes.failure, `stop its member, and run this:\n  ${command}`);
-    }
-    // The storage error gets another message, because its own advice is to start the member, which would create an
-    // empty cluster after a failed restore.
-    if (error instanceof StorageFailedError && action === 'restore') {
-      throw new CommandError(
-        `nothing was restored: ${reasonsOf(error.cause)}`,
-        exitCodes.failure,
-        'check the free space of --data-dir and the permissions, and run this command again. Members that start without the backup begin an empty cluster',
-      );
     }
     if (error instanceof RegistryError || error instanceof CommandError) throw error;
     throw new CommandError(errorText(error));
@@ -206,18 +192,23 @@ function commandAfterMove(source: string, flags: SnapshotFlags, owner: string | 
   return `${command} && chora-manifest snapshot restore ${shellWord(moved(source))} ${renderFlags(all)}`;
 }
 
-async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
-  if (action !== 'save' && statSync(file, { throwIfNoEntry: false })?.isFIFO()) {
-    throw usageError(`"${file}" is a pipe. Write the backup to a file first.`);
-  }
+interface Outcome {
+  readonly backup: Backup;
+  readonly nextSteps?: string;
+}
+
+async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Outcome> {
   switch (action) {
     case 'save':
-      return save(file, flags, io);
+      return { backup: await save(file, flags, io) };
     case 'inspect':
-      return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
+      refusePipe(file);
+      return {
+        backup: await (isDirectory(file) ? verifyForRestore(await readDirectory(file, ownerGuard)) : readBackup(file)),
+      };
     case 'restore':
       process.umask(privateUmask);
-      return restore(file, dataDirFrom(flags));
+      return restore(file, flags);
   }
 }
 
@@ -274,45 +265,13 @@ async function keepOtherCluster(file: string, path: string, next: Backup, io: Co
   io.writeError(`warning: "${file}" was a backup of another cluster. It is kept as "${file}.${suffix}".\n`);
 }
 
-function isDirectory(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
-}
-
-async function inspectDirectory(source: string): Promise<Backup> {
-  const folder = mkdtempSync(join(tmpdir(), 'manifest-'));
-  try {
-    return await saveBackup(join(folder, 'backup'), await backUpDirectory(source, ownerGuard));
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}
-
-async function restore(source: string, dataDirectory: string): Promise<Backup> {
-  // The source is opened first, because the owner of the data directory may have no right to it.
-  const writing = async (write: (directory: string) => Promise<Backup>): Promise<Backup> => {
-    await requireUnused(dataDirectory, ownerGuard);
-    return writingAsOwner(dataDirectory, write);
-  };
-  if (isDirectory(source)) {
-    const parts = await backUpDirectory(source, ownerGuard);
-    return writing((directory) => restoreParts(parts, directory));
-  }
-  const restoreFile = (file: BackupFile) =>
-    writing((directory) => restoreInto(new DiskFiles(directory), file, Date.now()));
-  return withFile(source, restoreFile, ownerGuard);
-}
-
-async function restoreParts(parts: AsyncIterable<Uint8Array>, dataDirectory: string): Promise<Backup> {
-  await makeDirectory(dataDirectory);
-  // The temporary backup goes into the data directory, which has space for it. If a crash leaves the file behind, the
-  // member deletes it at its start, like every file that ends in `.new`.
-  const backup = join(dataDirectory, 'backup.new');
-  try {
-    await saveBackup(backup, parts);
-    return await restoreBackup(backup, dataDirectory, Date.now());
-  } finally {
-    rmSync(backup, { force: true });
-  }
+async function restore(path: string, flags: SnapshotFlags): Promise<Outcome> {
+  const dataDir = dataDirFrom(flags);
+  const member = new RestoredMember(dataDir, flags, isDataDirectory(path) ? path : null);
+  const source = await readSource(path, dataDir, member.backupDir);
+  await requireUnused(dataDir, ownerGuard);
+  const nextSteps = await writeRestore(source, dataDir, { store: () => member.store(source.backup) });
+  return { backup: source.backup, nextSteps: nextSteps + differencesOf(source) };
 }
 
 function summaryOf({ header, meta, origin, sizeBytes }: Backup) {

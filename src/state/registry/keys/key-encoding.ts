@@ -43,9 +43,9 @@ export function parseKeyEntry(line: string): KeyEntry {
 }
 
 export function parseLockDelay(line: string): LockDelay {
-  const { key, untilMs } = parseFields(line);
+  const { key, untilMs, isRestored } = parseFields(line);
   if (typeof key !== 'string' || !isIndex(untilMs)) throw damaged();
-  return { key, untilMs };
+  return { key, untilMs, ...(isRestored === true && { isRestored }) };
 }
 
 export function parseKeyDeletion(line: string): KeyDeletion {

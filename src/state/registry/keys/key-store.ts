@@ -106,12 +106,12 @@ export class KeyStore {
   /**
    * Releases or deletes the keys of a session that has just ended. A few keys get the index of that end. Of many keys, each
    * slice gets a new index, because a blocking read that returned between two slices would otherwise miss the rest.
-   * @param delayedUntilMs until when the keys cannot be locked again, on the lease clock
+   * @param delay says until when the keys cannot be locked again
    */
   *freeing(
     session: string,
     behavior: Session['behavior'],
-    delayedUntilMs: number | null,
+    delay: Omit<LockDelay, 'key'> | null,
     changed: (key: string) => void,
   ): Sliced<void> {
     const keys = yield* sorting([...this.heldBy(session)], compareKeys);
@@ -123,7 +123,7 @@ export class KeyStore {
       for (const key of some) {
         if (behavior === 'delete') this.#deletions.add({ key, isPrefix: false, index });
         else this.#release(key, index);
-        if (delayedUntilMs !== null) this.#delays.add({ key, untilMs: delayedUntilMs });
+        if (delay) this.#delays.add({ key, ...delay });
         changed(key);
       }
     }
@@ -169,6 +169,7 @@ export class KeyStore {
     if (failures.length > 0) return { type: 'keys', outcome: 'failed', failures };
     if (unit) return { type: 'keys', outcome: 'full', unit };
     if (transaction.hasChanges) this.#lastIndex = index;
+    for (const { verb, key } of operations) if (verb === 'delete') this.#delays.endRestored(key);
     for (const query of transaction.deleted) this.#deletions.add({ ...query, index });
     return { type: 'keys', outcome: 'applied', reports, found };
   }

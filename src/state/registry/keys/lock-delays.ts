@@ -2,6 +2,8 @@
 export interface LockDelay {
   readonly key: string;
   readonly untilMs: number;
+  /** The delay stands for a session of a restored backup, whose client may still work. */
+  readonly isRestored?: true;
 }
 
 /** The estimated memory of a delay without its key. */
@@ -34,6 +36,11 @@ export class LockDelays {
     this.#delays.set(delay.key, delay);
     this.#bytes += bytesPerDelay + 2 * delay.key.length;
     this.#nextLookMs = 0;
+  }
+
+  /** The deletion of a key breaks the lock of a living session, and so also ends the wait for a session of a backup. */
+  endRestored(key: string): void {
+    if (this.#delays.get(key)?.isRestored) this.#delete(key);
   }
 
   forget(leaseMs: number): void {

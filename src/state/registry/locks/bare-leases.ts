@@ -37,6 +37,8 @@ export interface ClaimLease extends Times, LockKey, ClaimName {
   readonly grant?: { readonly token: number; readonly sinceMs: number };
   readonly revoked?: true;
   readonly revokedBy?: string;
+  /** The claim is from a restored backup. It is revoked, and only keeps the lock from others while its client may work. */
+  readonly isRestored?: true;
 }
 
 /** Stands for all holders that a restored backup does not know. Nothing is granted until this lease ends. */

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { lowerBound, SortedKeys } from '../../../shared/replicated/collections/sorted-keys.ts';
 import type {
   ClaimLockCommand,
@@ -127,10 +128,36 @@ export class ClaimTable {
   /** The holder keeps its place until it releases the claim or its lease ends, because it may still be working. */
   revoke({ fencingToken, actor, ...key }: RevokeLockCommand): LockRecord | null {
     const first = this.firstOf(key);
+    if (fencingToken !== undefined && fencingToken !== first?.grant?.token) return null;
+    if (first?.isRestored) return this.#endRestored(key);
     if (!first?.grant) return null;
-    if (fencingToken !== undefined && fencingToken !== first.grant.token) return null;
     if (!first.revoked) this.#change({ ...first, revoked: true, ...(actor && { revokedBy: actor }) });
     return this.lock(key) ?? null;
+  }
+
+  /** The claims of a backup are revoked already, so a revocation says that their clients have stopped. Returns the lock as it was. */
+  #endRestored(key: LockKey): LockRecord | null {
+    const before = this.lock(key) ?? null;
+    // The last claim ends first, so that no claim gets the lock only to lose it.
+    for (const leaseId of [...(this.#queues.get(textOfLock(key)) ?? [])].reverse()) {
+      const lease = this.#at(leaseId);
+      if (lease?.isRestored) this.end(lease);
+    }
+    return before;
+  }
+
+  /**
+   * Lets a claim of a restored backup block its lock for one more ttl. A waiting claim may have got the lock after the
+   * backup. It takes another id, so that a client which still waits finds its claim ended, and joins the queue again.
+   */
+  keepRestored(lease: ClaimLease): void {
+    const keepsId = lease.grant !== undefined || lease.isRestored;
+    const claimId = keepsId ? lease.claimId : createHash('sha256').update(lease.claimId).digest('base64url');
+    const kept: ClaimLease = { ...lease, claimId, revoked: true, isRestored: true };
+    this.#leaseIds.delete(textOfClaim(lease));
+    this.#leaseIds.set(textOfClaim(kept), kept.leaseId);
+    this.#bytes += memoryOfClaim(kept) - memoryOfClaim(lease);
+    this.#leases.restart(kept);
   }
 
   /** Ends a claim, and hands its lock to the next claim. */

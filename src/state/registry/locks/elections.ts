@@ -10,6 +10,7 @@ import { type LeaderLoss, writeReason } from '../../../shared/replicated/causes/
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
+import type { LockKey } from '../../../shared/replicated/locks/locks.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { ChangeType, Environment, Registration } from '../../../shared/replicated/records.ts';
@@ -51,6 +52,8 @@ export interface Handover {
   readonly untilLeaseMs: number;
   /** The former leader's node. Among the tokens of nodes, only that node's token may confirm. */
   readonly node?: string;
+  /** The former leader is from a restored backup, so `revoke-lock` can end the wait. */
+  readonly isRestored?: true;
 }
 
 /** A group whose leader has lost its place, and that has not elected the next one. Snapshots store these objects. */
@@ -246,15 +249,29 @@ export class Elections {
     this.#review(key);
   }
 
-  /** Ends the leaderships and handovers of a backup that was restored. */
-  *endingAll(): Sliced<void> {
-    for (const key of [...this.#vacancies.keys()]) this.#endHandover(key);
+  /**
+   * Ends the leaderships of a backup that was restored.
+   * @param waitsBeyondMs a former leader that can work for longer than this gets or keeps a handover
+   */
+  *endingAll(waitsBeyondMs: number): Sliced<void> {
+    const nowMs = this.#host.leaseMs();
+    for (const [key, { handover }] of [...this.#vacancies])
+      if (handover && handover.untilLeaseMs - nowMs <= waitsBeyondMs) this.#endHandover(key);
     const leaseIds = [...this.#groups.values()].flatMap(({ leaderLeaseId }) => leaderLeaseId ?? []);
     for (const [count, leaseId] of leaseIds.sort((a, b) => a - b).entries()) {
       if (count > 0 && count % sliceGroups === 0) yield;
       const leader = this.#catalog.byLease(leaseId);
-      if (leader) this.#depose(leader, 'restored', causeOfLoss('restored', leader), false);
+      const mayBeAtWork = (leader?.registration.ttl.unhealthy_after ?? 0) * 1_000 > waitsBeyondMs;
+      if (leader) this.#depose(leader, 'restored', causeOfLoss('restored', leader), mayBeAtWork);
     }
+  }
+
+  /** Ends the wait for a leader of a restored backup. Returns whether the group had such a wait. */
+  endRestoredHandover({ name, environment }: LockKey): boolean {
+    const key = this.#groupKey(name, environment);
+    if (!this.#vacancies.get(key)?.handover?.isRestored) return false;
+    this.#endHandover(key);
+    return true;
   }
 
   /**
@@ -375,11 +392,14 @@ export class Elections {
   #vacancyOf(leader: Instance, loss: Loss, mayBeAtWork: boolean): LeaderVacancy {
     const { registration, leaseId, leaseRenewedAtMs, leaderToken: token = 0 } = leader;
     const { name, id, ttl, metadata } = registration;
-    const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
+    // The leader of a backup has sent further heartbeats to the old cluster.
+    const isRestored = loss === 'restored';
+    const untilLeaseMs =
+      (isRestored ? this.#host.leaseMs() : leaseRenewedAtMs) + Math.ceil(ttl.unhealthy_after * 1_000);
     const node = this.#host.nodeOf(leader);
     const handover =
       mayBeAtWork && untilLeaseMs > this.#host.leaseMs()
-        ? { id, leaseId, token, untilLeaseMs, ...(node && { node }) }
+        ? { id, leaseId, token, untilLeaseMs, ...(node && { node }), ...(isRestored && { isRestored }) }
         : undefined;
     const vacancy = { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover };
     if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, untilLeaseMs);

@@ -14,7 +14,9 @@
  *
  * A restore ends all claims, sessions and leaderships of the backup. The backup does not know who was granted a lock
  * after it was saved, and that holder may still run. So the first log entry of the restored cluster begins a lease of
- * 30 s that cannot be renewed, and nothing is granted until that lease ends.
+ * 30 s that cannot be renewed, and nothing is granted until that lease ends. A holder that the backup does know blocks its
+ * own lock for its whole ttl: a claim stays in its queue as a revoked one, the keys of a session get a lock delay, and a
+ * leader gets a handover.
  *
  * As with keys, each command for a claim or a session carries its quota. Under load, a write that frees a lock goes
  * before new claims, but never before an earlier write for its own claim or session. It also passes the limit on the
@@ -74,12 +76,10 @@ export class Locks implements LockRules {
     return this.sessions.find(id) !== undefined;
   }
 
-  *execute(command: LeaseCommand): Sliced<LeaseResult> {
+  *execute(command: Exclude<LeaseCommand, { type: 'revoke-lock' }>): Sliced<LeaseResult> {
     switch (command.type) {
       case 'claim-lock':
         return this.claims.claim(command);
-      case 'revoke-lock':
-        return { type: 'revoked', lock: this.claims.revoke(command) };
       case 'create-session':
         return this.sessions.create(command);
       case 'release-claim':
@@ -117,13 +117,16 @@ export class Locks implements LockRules {
     }
   }
 
-  /** Ends all leases of a restored backup, and begins the pause. */
+  /** Takes all locks from the holders in a restored backup, and begins the pause. */
   *pausing(): Sliced<void> {
     // The pause begins first, so that the end of one claim does not grant the lock to the next.
     this.#isPaused = true;
     for (const lease of this.leases.all()) {
       if (lease.kind === 'pause') this.leases.delete(lease.leaseId);
-      else yield* this.#ending(lease);
+      else if (!this.#counters.has.restoredHolders) yield* this.#ending(lease);
+      else if (lease.kind === 'session') yield* this.sessions.ending(lease, true);
+      else if (lease.lifeMs > restorePauseMs) this.claims.keepRestored(lease);
+      else this.claims.end(lease);
       yield;
     }
     this.leases.begin({ kind: 'pause', ...this.leases.newTimes(), lifeMs: restorePauseMs });

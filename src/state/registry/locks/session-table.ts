@@ -133,8 +133,11 @@ export class SessionTable {
       this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
   }
 
-  /** Ends a session, and releases or deletes its keys. */
-  *ending({ leaseId, session }: SessionLease): Sliced<void> {
+  /**
+   * Ends a session, and releases or deletes its keys.
+   * @param isRestored whether the session is from a backup, so that its client may go on for one more TTL
+   */
+  *ending({ leaseId, lifeMs, session }: SessionLease, isRestored = false): Sliced<void> {
     const { id, behavior, lockDelayNs } = session;
     this.#leases.delete(leaseId);
     this.#leaseIds.delete(id);
@@ -151,9 +154,11 @@ export class SessionTable {
       const maxBytes = has.lostLockByteLimit ? maxLostLockBytes : undefined;
       this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs }, maxBytes);
     }
-    const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
-    const delayedUntilMs = delayMs > 0 ? this.#counters.leaseMs + delayMs : null;
-    yield* this.#keys.freeing(id, behavior, delayedUntilMs, (key) => this.#leases.changes.push({ type: 'key', key }));
+    // A session lives for twice its TTL.
+    const ttlMs = isRestored ? Math.ceil((lifeMs ?? 0) / 2) : 0;
+    const delayMs = ttlMs + Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
+    const delay = delayMs > 0 ? { untilMs: atLeaseMs + delayMs, ...(isRestored && { isRestored }) } : null;
+    yield* this.#keys.freeing(id, behavior, delay, (key) => this.#leases.changes.push({ type: 'key', key }));
   }
 
   /** Notes that an instance has changed or was removed. `settling` must follow in the same entry. */
