@@ -147,6 +147,8 @@ export const levelFor = {
   keptClaims: 16,
   /** The drain of a node can have a separate minimum for each service, such as the one that a restart implies. */
   serviceMinimums: 16,
+  /** Each claim, session and leadership of a restored backup blocks its own lock for its ttl. */
+  restoredHolders: 16,
 };
 
 /** Says for each capability whether a cluster has it. */
