@@ -1,5 +1,7 @@
-import { isLoopbackUrl } from '../../shared/base/loopback.ts';
+import { isLoopback, isLoopbackUrl } from '../../shared/base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
+import { parseUrl } from '../../shared/base/parse-url.ts';
+import type { ClusterStatus } from '../../shared/model/service.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
@@ -38,13 +40,41 @@ export async function ownHost(
   const mayBeAgent = /^http:/i.test(only) && isLoopbackUrl(only);
   const ofAgent = mayBeAgent && (await agentHost(only, signal));
   if (ofAgent) return ofAgent;
+  const host = await hostTowards(members, bound);
+  if (host) return host;
+  const message = `The address of this service is unknown, because no route leads from its server to a member. Check the addresses of the members, or set MANIFEST_ADDRESS.`;
+  throw new RegistryError('service_unavailable', message);
+}
+
+/**
+ * Replaces a detected loopback host by this machine's address if the members advertise network addresses, because callers
+ * on other machines are then likely. A development cluster advertises loopback.
+ * @throws RegistryError if no member responds
+ */
+export async function outwardHost(
+  host: string,
+  bound: string | undefined,
+  readStatus: () => Promise<Pick<ClusterStatus, 'members'>>,
+): Promise<string> {
+  if (!isDetected(bound) || !isLoopback(host)) return host;
+  const { members } = await readStatus().catch((error: unknown) => {
+    // A proxy can refuse this path, and serve all others.
+    if (error instanceof RegistryError && !error.retryable) return { members: [] };
+    throw error;
+  });
+  const advertised = members
+    .map(({ rest_address }) => rest_address)
+    .filter((url) => parseUrl(url) && !isLoopbackUrl(url));
+  return (await hostTowards(advertised, bound)) ?? host;
+}
+
+async function hostTowards(members: readonly string[], bound: string | undefined): Promise<string | undefined> {
   for (const family of bound === '0.0.0.0' ? ([4] as const) : ([4, 6] as const)) {
     const hosts = (await Promise.all(members.map((member) => sourcesTowards(member, family)))).flat();
     const host = bestSource(hosts) ?? hosts[0];
     if (host) return host;
   }
-  const message = `The address of this service is unknown, because no route leads from its server to a member. Check the addresses of the members, or set MANIFEST_ADDRESS.`;
-  throw new RegistryError('service_unavailable', message);
+  return undefined;
 }
 
 /** Returns the address that the host agent at `url` advertises, or nothing if another program, such as a member, responds. */

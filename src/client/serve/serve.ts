@@ -1,5 +1,6 @@
 import type { Cluster } from 'node:cluster';
 import { servedAs } from '../../shared/model/served-as.ts';
+import type { ClusterService } from '../../shared/model/service.ts';
 import { servedAsKey } from '../../shared/replicated/drains/served-mark.ts';
 import { serverKey } from '../../shared/replicated/drains/servers.ts';
 import { endpointText } from '../../shared/replicated/endpoints.ts';
@@ -13,8 +14,8 @@ import { warnFirst } from '../calls/warnings.ts';
 import type { KeepOptions } from '../registration/keep-options.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
 import { followAddress } from './moving.ts';
-import { isDetected, ownHost } from './own-host.ts';
-import { boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
+import { isDetected, outwardHost, ownHost } from './own-host.ts';
+import { accepts, boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
 import { leaveOpen, shutDown } from './shutdown.ts';
 import { stopAtSignal } from './signals.ts';
 import { trafficOf } from './traffic.ts';
@@ -50,6 +51,7 @@ export interface RunningService {
 
 interface Serving {
   readonly client: AsyncDisposable & {
+    readonly calls: Pick<ClusterService, 'status'>;
     keepRegistered(registration: RegistrationBody, options: KeepOptions): Promise<KeptRegistration>;
     getInstances(name: string, filter: InstanceFilter): Promise<unknown>;
   };
@@ -134,9 +136,16 @@ async function register(
 ): Promise<KeptRegistration> {
   const server = given && serverOf(given);
   const bound = server && (await boundAddress(server, signal));
-  const findHost = (until = signal) => ownHost(bound?.address, members, until);
+  const outwardOf = (direct: string, until: AbortSignal) =>
+    outwardHost(direct, bound?.address, () => client.calls.status({ signal: until }));
+  const findHost = async () => {
+    const direct = await ownHost(bound?.address, members, signal);
+    if (port) await waitForPort(direct, port, signal);
+    const outward = await outwardOf(direct, signal);
+    // Only a connection shows whether the server of a port is bound to loopback.
+    return port && outward !== direct && !(await accepts(outward, port)) ? direct : outward;
+  };
   const host = await (options.keepTrying ? untilFound(findHost, signal) : findHost());
-  if (port) await waitForPort(host, port, signal);
   const endpoint = { host, port: Number(bound?.port ?? port) };
   const address = endpointText(endpoint);
   const scheme = server && 'setSecureContext' in server ? 'https' : 'http';
@@ -163,8 +172,9 @@ async function register(
     { ...options, signal },
   );
   const askMember = () => client.getInstances(instance.name, { instance_id: instance.id });
+  const findAgain = async () => outwardOf(await ownHost(bound?.address, members, following), following);
   if (isDetected(bound?.address))
-    followAddress({ instance, ...endpoint, findHost: () => findHost(following), askMember, signal: following });
+    followAddress({ instance, ...endpoint, findHost: findAgain, askMember, signal: following });
   return instance;
 }
 

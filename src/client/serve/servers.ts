@@ -57,7 +57,7 @@ function warnLater(cause: string): () => void {
   return systemFacilities.after(warnAfterMs, () => warn(text, 'ManifestRegistrationWarning'));
 }
 
-function accepts(host: string, port: number): Promise<boolean> {
+export function accepts(host: string, port: number): Promise<boolean> {
   const socket = process.getBuiltinModule('node:net').connect({ host, port, timeout: 1_000 });
   return new Promise<boolean>((resolve) => {
     for (const event of ['connect', 'error', 'timeout']) socket.on(event, () => resolve(event === 'connect'));

@@ -127,7 +127,7 @@ class ManifestClient(SyncManifestClient):
 
         It refuses a call by name that is meant for another service or environment, which ``serving_async`` cannot do.
         """
-        service = Definition(name, version, options, self._addresses, self._own.name)
+        service = Definition(name, version, options, self._addresses, self._own.name, self._read_status)
         ServerRun(self.registered, service, server, arguments.positive_seconds(grace, "grace")).run()
 
     def serving_async(self, name: str, version: str, port: int, **options: Unpack[ServeOptions]) -> AsyncContextManager[None]:
@@ -136,8 +136,11 @@ class ManifestClient(SyncManifestClient):
         It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
         registry rejects the registration, the error is logged at once, and raised at the end of the block.
         """
-        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._own.name)
+        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._own.name, self._read_status)
         return port_block(self.registered_async, service, port)
+
+    def _read_status(self) -> Any:
+        return self._get("/v1/cluster", returns=("members",))
 
     @lists_optional_fields
     async def register_async(

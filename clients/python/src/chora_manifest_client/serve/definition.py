@@ -17,7 +17,7 @@ from ..heartbeat_schedule import HookResult
 from ..literals import StrictCheck
 from ..served_as import SERVED_AS_KEY, served_as
 from ..typed_dict import TypedDict
-from .own_host import own_host
+from .own_host import ReadStatus, outward_host, own_host
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -64,7 +64,13 @@ class Definition:
     """A registration whose address is not known yet."""
 
     def __init__(
-        self, name: str, version: str, options: Mapping[str, Any], members: Sequence[Address], environment: Optional[str]
+        self,
+        name: str,
+        version: str,
+        options: Mapping[str, Any],
+        members: Sequence[Address],
+        environment: Optional[str],
+        read_status: ReadStatus = lambda: {"members": []},
     ) -> None:
         known = ServeOptions.__annotations__
         for field, value in options.items():
@@ -79,16 +85,18 @@ class Definition:
         self._arguments: Dict[str, Any] = {**options, "name": name, "version": version, "metadata": metadata}
         self.mark = served_as(self.name, long_name(metadata.get("environment")))
         self._members = members
+        self._read_status = read_status
         self._has_warned = False
 
-    def find_host(self, bound: Optional[str]) -> str:
-        """Raises ``UnavailableError`` if no route leads to a member."""
-        return own_host(bound, self._members)
+    def find_host(self, bound: Optional[str], is_outward: bool = True) -> str:
+        """Raises ``UnavailableError`` if no route leads to a member. Without ``is_outward``, it keeps a loopback host."""
+        host = own_host(bound, self._members)
+        return outward_host(host, bound, self._read_status) if is_outward else host
 
-    def host(self, bound: Optional[str]) -> Optional[str]:
+    def host(self, bound: Optional[str], is_outward: bool = True) -> Optional[str]:
         """Returns ``None`` if the caller should try again: the name of a member may exist only while that member runs."""
         try:
-            return self.find_host(bound)
+            return self.find_host(bound, is_outward)
         except UnavailableError as error:
             if not self._arguments.get("keep_trying"):
                 raise

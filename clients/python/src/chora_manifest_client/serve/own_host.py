@@ -9,11 +9,11 @@ import os
 import re
 import socket
 import time
-from contextlib import closing
-from typing import Optional, Sequence
+from contextlib import closing, suppress
+from typing import Any, Callable, List, Mapping, Optional, Sequence
 
-from ..address import Address
-from ..errors import UnavailableError, ValidationError
+from ..address import Address, parse_addresses
+from ..errors import ManifestError, UnavailableError, ValidationError
 
 #: A host agent that restarts is back within this time.
 _AGENT_RESTART_SECONDS = 3.0
@@ -23,6 +23,9 @@ _RETRY_SECONDS = 0.25
 _AGENT_RESPONSE_SECONDS = 10.0
 
 _ALL_INTERFACES = ("0.0.0.0", "::")
+
+#: Returns the status of the cluster.
+ReadStatus = Callable[[], Mapping[str, Any]]
 
 
 def is_detected(bound: Optional[str]) -> bool:
@@ -44,16 +47,50 @@ def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
     may_be_agent = len(members) == 1 and members[0].scheme == "http" and members[0].is_loopback
     if may_be_agent and (of_agent := _agent_host(members[0])):
         return of_agent
-    # Unlike Node.js, asyncio accepts no IPv4 connections on "::".
-    families = {"0.0.0.0": [socket.AF_INET], "::": [socket.AF_INET6]}
-    for family in families.get(bound or "", [socket.AF_INET, socket.AF_INET6]):
-        if hosts := [host for member in members if (host := _host_towards(member.host, member.port, family))]:
-            return min(hosts, key=lambda each: ipaddress.ip_address(each).is_loopback)
+    if host := _best_host_towards(members, bound):
+        return host
     raise UnavailableError(
         "service_unavailable",
         "The address of this service is unknown, because no route leads from its server to a member. "
         "Check the addresses of the members, or set MANIFEST_ADDRESS.",
     )
+
+
+def outward_host(host: str, bound: Optional[str], read_status: ReadStatus) -> str:
+    """Replaces a detected loopback host by this machine's address if the members advertise network addresses.
+
+    Callers on other machines are then likely. A development cluster advertises loopback.
+    """
+    if not is_detected(bound) or not is_loopback(host):
+        return host
+    try:
+        members = read_status()["members"]
+    except ManifestError as error:
+        if error.retryable:
+            raise UnavailableError("service_unavailable", error.message) from error
+        # A proxy can refuse this path, and serve all others.
+        return host
+    advertised: List[Address] = []
+    for member in members:
+        # The address of a member that is away can be empty.
+        with suppress(ValidationError):
+            advertised += parse_addresses(member.get("rest_address", ""))
+    return _best_host_towards([each for each in advertised if not each.is_loopback], bound) or host
+
+
+def is_loopback(host: str) -> bool:
+    with suppress(ValueError):
+        return ipaddress.ip_address(host).is_loopback
+    return host == "localhost"
+
+
+def _best_host_towards(members: Sequence[Address], bound: Optional[str]) -> Optional[str]:
+    # Unlike Node.js, asyncio accepts no IPv4 connections on "::".
+    families = {"0.0.0.0": [socket.AF_INET], "::": [socket.AF_INET6]}
+    for family in families.get(bound or "", [socket.AF_INET, socket.AF_INET6]):
+        if hosts := [host for member in members if (host := _host_towards(member.host, member.port, family))]:
+            return min(hosts, key=is_loopback)
+    return None
 
 
 def _agent_host(local: Address) -> Optional[str]:

@@ -13,6 +13,7 @@ from ..errors import ValidationError
 from ..registered import AsyncRegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
 from .moving import following_address
+from .own_host import is_loopback
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -38,15 +39,23 @@ async def port_block(registered: _Registered, service: Definition, port: int) ->
 
 async def _keep(registered: _Registered, service: Definition, port: int) -> None:
     try:
-        while not (host := await asyncio.to_thread(service.host, None)):
-            await asyncio.sleep(ROUTE_SECONDS)
+        host = await _find_host(service, is_outward=False)
         await _wait_for_port(service.name, host, port)
+        if is_loopback(host) and (outward := await _find_host(service, is_outward=True)) != host:
+            # Only a connection shows whether the server is bound to loopback.
+            host = outward if await asyncio.to_thread(_accepts, outward, port) else host
         async with registered(**service.at(host, port), handle_signals=True) as instance:
             with following_address(service, instance, None, host, port):
                 await asyncio.Event().wait()
     except Exception as error:
         _logger.error("service %r is not registered: %s", service.name, error)
         raise
+
+
+async def _find_host(service: Definition, is_outward: bool) -> str:
+    while not (host := await asyncio.to_thread(service.host, None, is_outward)):
+        await asyncio.sleep(ROUTE_SECONDS)
+    return host
 
 
 async def _wait_for_port(name: str, host: str, port: int) -> None:
