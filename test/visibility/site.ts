@@ -5,10 +5,12 @@ import { Agent } from 'undici';
 import { onTestFinished } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
+import type { Member } from '../../src/member/member.ts';
 import { DnsServer } from '../../src/server/api/dns/server.ts';
 import { createGrpcServer } from '../../src/server/api/grpc/server.ts';
 import { createRestServer } from '../../src/server/api/rest/server.ts';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
+import type { Probes } from '../../src/shared/model/checks/probes.ts';
 import { directoryWith } from '../agent/config/directories.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { apisOf, startMember } from '../server/api/dns/dns-member.ts';
@@ -28,6 +30,7 @@ export type EntranceName = (typeof entrances)[number];
 
 /** A cluster of one member in this process, with a gateway and a host agent. It runs until the test ends. */
 export interface Site extends Readonly<Record<EntranceName, Entrance>> {
+  readonly registry: Member['registry'];
   readonly tokens: { readonly admin: string; readonly viewer: string };
   /** Writes as an admin. @throws if the member refuses the write */
   write(request: HttpRequest): Promise<Answer>;
@@ -43,6 +46,7 @@ export interface SitePlan {
   readonly rights: readonly Viewer['rights'][];
   readonly hasJwt: boolean;
   readonly flags: Record<string, string>;
+  readonly probe?: Probes['probe'];
 }
 
 /** Returns an issuer with one rule for each of the rights, and a JWT that matches all of them. */
@@ -84,8 +88,8 @@ export async function openWriter(entrance: Entrance, token: string): Promise<Sit
     );
 }
 
-export async function startSite({ rights, hasJwt, flags }: SitePlan): Promise<Site> {
-  const { member, clock, stop } = await startMember(undefined, undefined, flags);
+export async function startSite({ rights, hasJwt, flags, probe }: SitePlan): Promise<Site> {
+  const { member, clock, stop } = await startMember(probe, undefined, flags);
   onTestFinished(stop);
   const [restPort = 0, grpcPort = 0, dnsPort = 0, port = 0, xdsPort = 0] = await freePorts(5);
   const { locks, sources, audit, registry } = member;
@@ -130,6 +134,7 @@ export async function startSite({ rights, hasJwt, flags }: SitePlan): Promise<Si
     member: { ...direct, grpc: toMember, xds: toMember, dnsPort: hasNoRights ? dnsPort : undefined },
     gateway: { url: `http://${host}:${port}`, dispatcher, xds: toGateway },
     agent,
+    registry,
     tokens: { admin, viewer },
     write: await openWriter(direct, admin),
     advance: (durationMs) => clock.advance(durationMs),

@@ -2,6 +2,7 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../shared/replicated/consul/meta.ts';
 import { endpointText } from '../../shared/replicated/endpoints.ts';
+import { shownTarget } from '../../shared/replicated/secrets.ts';
 import { readService } from '../services/definitions.ts';
 import { inspectWithNetwork } from './addresses.ts';
 import { ComposeNames } from './compose.ts';
@@ -67,7 +68,7 @@ function serviceLines(
     metadata: Object.entries(meta).flatMap(([key, value]) =>
       [noAddressKey, noAddressReasonKey].includes(key) ? [] : `${key}=${value}`,
     ),
-    checks: checks.map(({ options }) => options.target),
+    checks: checks.map(({ options }) => shownTarget(options.target)),
     problem: addressProblem ? [addressProblem] : [],
   };
   return [

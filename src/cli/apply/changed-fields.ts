@@ -6,6 +6,7 @@ import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
 import { type Check, type CheckRecord, isProbed } from '../../shared/replicated/checks/checks.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { hasSecret, shownInterfaces, shownTarget } from '../../shared/replicated/secrets.ts';
 import { optionalClientFields } from '../../shared/replicated/stored/fields.ts';
 import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { addedKeys } from './lookups.ts';
@@ -21,12 +22,14 @@ export function changedFields(
   { body, complete }: Pick<FileEntry, 'body' | 'complete'>,
   record: InstanceRecord,
 ): readonly string[] {
-  const [checks, listed] = [complete.checks ?? [], record.checks ?? []];
+  // A secret in a record that was read is a change, because the user has written it in place of the hidden form.
+  const { interfaces, checks = [] } = isFromRead(body) ? complete : withoutSecrets(complete);
+  const listed = record.checks ?? [];
   const probed = positionOfMcp(checks) < 0 ? {} : Object.fromEntries(foundKeys.map((key) => [key, undefined]));
   const added = owningNodeKey in complete.metadata ? probed : { ...probed, [owningNodeKey]: undefined };
   const isSame = {
     version: complete.version === record.version,
-    interfaces: sortedJson(complete.interfaces) === sortedJson(record.interfaces),
+    interfaces: sortedJson(interfaces) === sortedJson(record.interfaces),
     // The registry counts another order of the metadata's keys as a change, so the keys are not sorted here.
     metadata: JSON.stringify({ ...complete.metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
@@ -37,6 +40,15 @@ export function changedFields(
     checks: checks.length === listed.length && checks.every((check, at) => isSameCheck(check, listed[at])),
   };
   return Object.entries(isSame).flatMap(([field, same]) => (same ? [] : field));
+}
+
+function isFromRead(body: FileEntry['body']): boolean {
+  return 'revision' in body || (body.checks ?? []).some((check) => 'since' in check);
+}
+
+function withoutSecrets(complete: FileEntry['complete']): FileEntry['complete'] {
+  const checks = complete.checks?.map((check) => ({ ...check, target: shownTarget(check.target) }));
+  return { ...complete, interfaces: shownInterfaces(complete.interfaces), checks };
 }
 
 /** One value that a file changes. `from` is absent if the value is new, and `to` is absent if it is removed. */
@@ -52,7 +64,7 @@ export function differencesOf(entry: FileEntry, record: InstanceRecord): readonl
   const ofProbes = positionOfMcp(entry.complete.checks ?? []) < 0 ? [] : foundKeys;
   return (['version', 'interfaces', 'metadata'] as const)
     .filter((field) => changed.includes(field))
-    .flatMap((field) => differencesBetween(field, record[field], entry.complete[field]))
+    .flatMap((field) => differencesBetween(field, record[field], withoutSecrets(entry.complete)[field]))
     .filter(({ field }) => !ofProbes.some((key) => field === `metadata.${key}`));
 }
 
@@ -71,9 +83,9 @@ export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined)
   return keepsFindings ? { ...entry.body, metadata: record.metadata } : entry.body;
 }
 
-/** Whether a check can have headers or a body, which no read returns. */
+/** Whether an address has a secret, or a check can have headers or a body. No read returns these parts. */
 export function hasHiddenParts({ complete }: FileEntry): boolean {
-  return complete.checks?.some(canHaveHiddenParts) ?? false;
+  return Object.values(complete.interfaces).some(hasSecret) || (complete.checks ?? []).some(canHaveHiddenParts);
 }
 
 export function canHaveHiddenParts({ type }: Pick<Check, 'type'>): boolean {

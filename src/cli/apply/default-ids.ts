@@ -7,12 +7,20 @@
 import { takesForeignId } from '../../shared/model/taken-ids.ts';
 import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/replicated/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../shared/replicated/records.ts';
-import { environmentPartsOf, environmentsOf, type Findable, lookupsOf, placeOf, sharesAddress } from './lookups.ts';
+import {
+  addressesOf,
+  environmentPartsOf,
+  environmentsOf,
+  type Findable,
+  lookupsOf,
+  placeOf,
+  sharesAddress,
+} from './lookups.ts';
 
 type Wanted = Findable & Pick<Registration, 'name' | 'id'>;
 
 const hasAddressesOf = (one: Findable, other: Findable): boolean =>
-  Object.values(other.interfaces).every((address) => Object.values(one.interfaces).includes(address));
+  addressesOf(other).every((address) => addressesOf(one).includes(address));
 
 /**
  * Returns the default id of a service's first entry in a file. Further entries add a number. The id has the name of a

@@ -7,6 +7,7 @@ import { endpointOf } from '../../shared/replicated/endpoints.ts';
 import { environmentOfWord, isFurther, longName } from '../../shared/replicated/environment-names.ts';
 import { namesEnvironment } from '../../shared/replicated/queries/tags.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
+import { shownInterfaces } from '../../shared/replicated/secrets.ts';
 
 /** The fields of an entry or a record that decide which lookups find it, and for how long. */
 export type Findable = Pick<Registration, 'version' | 'interfaces' | 'metadata' | 'candidate' | 'checks' | 'permanent'>;
@@ -61,14 +62,19 @@ export function placeOf(instance: Findable): string {
   return `${formatList(environmentsOf(instance)) || 'no environment'}${parts && ` (${parts})`}`;
 }
 
+/** Returns the addresses as reads show them, so that an entry can be compared with a record. */
+export function addressesOf({ interfaces }: Findable): readonly string[] {
+  return Object.values(shownInterfaces(interfaces));
+}
+
 /** Whether both lead to the same server. A command such as `psql` decides only for an instance without a network address. */
 export function sharesAddress(one: Findable, other: Findable): boolean {
   const plain = (address: string) => address.replace(/^[\w+.-]+:\/\/|\/$/g, '');
-  const all = Object.values(other.interfaces);
+  const all = addressesOf(other);
   const inNetwork = all.filter((address) => endpointOf(address));
-  const own = Object.values(one.interfaces).map(plain);
+  const own = addressesOf(one).map(plain);
   // Two databases can share the address of an admin page.
-  const hasMoved = Object.entries(other.interfaces).some(
+  const hasMoved = Object.entries(shownInterfaces(other.interfaces)).some(
     ([type, address]) => inNetwork.includes(address) && type in one.interfaces && !own.includes(plain(address)),
   );
   return !hasMoved && (inNetwork.length > 0 ? inNetwork : all).some((address) => own.includes(plain(address)));

@@ -6,6 +6,7 @@ import type { DoctorCheck } from './checks.ts';
 import type { StatusView } from './member-views.ts';
 import { metaChecks } from './meta-checks.ts';
 import { nameChecks } from './name-checks.ts';
+import { secretChecks } from './secret-checks.ts';
 import { upgradeChecks } from './upgrade-checks.ts';
 
 /**
@@ -17,6 +18,7 @@ export async function checkServices(asked: StatusView, api: ConsulApi, limitMs: 
   return [
     ...(await metaChecks(api, limitMs)),
     ...(await nameChecks(api)),
+    ...(await secretChecks(asked)),
     ...(await findNotChecked(asked)),
     ...(await upgradeChecks(asked, api)),
   ];

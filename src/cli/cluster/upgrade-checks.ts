@@ -8,7 +8,6 @@ import { errorText } from '../../shared/base/text/error-text.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { environmentOfTag } from '../../shared/model/misleading-tags.ts';
-import { maxLimit } from '../../shared/model/queries/query-parameters.ts';
 import { type Caller, environmentOfCaller, kindOfCaller } from '../../shared/model/selector/caller.ts';
 import {
   isWithin,
@@ -19,7 +18,7 @@ import {
   sharedKey,
   stepsOf,
 } from '../../shared/model/selector/reach.ts';
-import { allEnvironments, isPreview, standardEnvironments } from '../../shared/replicated/environment-names.ts';
+import { isPreview, standardEnvironments } from '../../shared/replicated/environment-names.ts';
 import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
 import { hostOf } from '../../shared/replicated/nodes/hosts.ts';
@@ -28,6 +27,7 @@ import type { Environment, InstanceRecord } from '../../shared/replicated/record
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
 import { namedEnvironment } from '../options/command-environment.ts';
 import type { DoctorCheck } from './checks.ts';
+import { forEachInstance } from './instance-pages.ts';
 import type { StatusView } from './member-views.ts';
 
 /** A warning names at most this many services in its text, and all of them in its field `services`. */
@@ -103,7 +103,8 @@ export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<
   const { yieldingPreviews, keptClaims } = capabilitiesAt(asked.status?.feature_level ?? 0);
   if (!yieldingPreviews || keptClaims) return [];
   try {
-    const { fleet, isFiltered } = await readFleet(asked);
+    const fleet = new Fleet();
+    const { isFiltered } = await forEachInstance(asked, (record) => fleet.add(record));
     const hidden =
       'The token may read only some instances, so other callers can be affected. Use a token that may read all.';
     const notes = isFiltered ? [warning(hidden)] : [];
@@ -123,17 +124,6 @@ export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<
 
 function warning(text: string): DoctorCheck {
   return { check: 'upgrade', result: 'warning', details: printable(text) };
-}
-
-async function readFleet({ member, options }: StatusView): Promise<{ fleet: Fleet; isFiltered: boolean }> {
-  const fleet = new Fleet();
-  for (let cursor: string | undefined; ; ) {
-    const query = { include_environment: allEnvironments, limit: maxLimit, cursor };
-    const { value, filtered } = await member.list(query, options);
-    for (const record of value.instances) fleet.add(record);
-    if (value.next === null) return { fleet, isFiltered: filtered === true };
-    cursor = value.next;
-  }
 }
 
 /** The rule of 0.8.0. A caller in an environment fell back to the instances without one, and any other caller got all. */

@@ -6,6 +6,7 @@
 
 import { clashText } from '../../shared/replicated/consul/spellings.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import { withoutHiddenParts } from '../../shared/replicated/secrets.ts';
 import type { Balancer, Target } from './balancer.ts';
 import { LinkedInstance } from './linked-instance.ts';
 import { isShortage, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
@@ -84,7 +85,7 @@ export class BalancedCall {
    * @param query the query without its question mark
    */
   url(path: string, query: string): string {
-    const { address } = this.#target;
+    const address = withoutHiddenParts(this.#target.address);
     const queryAt = address.indexOf('?');
     const base = queryAt < 0 ? address : address.slice(0, queryAt);
     const whole = queryAt < 0 ? query : [address.slice(queryAt + 1), query].filter(Boolean).join('&');

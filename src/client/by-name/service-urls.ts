@@ -5,6 +5,7 @@ import { RecentMap } from '../../shared/base/recent-map.ts';
 import { meantByName } from '../../shared/replicated/consul/spellings.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { withoutHiddenParts } from '../../shared/replicated/secrets.ts';
 import { nameQuestion } from '../../shared/replicated/validation/meant-name.ts';
 
 const serviceName = /^[a-z0-9-]+$/;
@@ -43,7 +44,7 @@ export function parseServiceUrl({ protocol, hostname, port, username, password }
 
 /** Reverses `Call.url`. Returns `undefined` unless the URL is the instance's address or lies below it. */
 export function toServiceUrl(url: URL, name: string, address: string): URL | undefined {
-  const own = parseUrl(address);
+  const own = parseUrl(withoutHiddenParts(address));
   if (own?.origin !== url.origin) return undefined;
   const prefix = own.pathname.replace(/\/$/, '');
   const path = url.pathname === own.pathname ? '/' : url.pathname.slice(prefix.length);

@@ -3,6 +3,7 @@ import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts'
 import type { CheckState } from '../../shared/replicated/checks/checks.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { agentCheckId, isSilence, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import { noResult } from '../../state/registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });
@@ -45,7 +46,7 @@ function failingCheck(
     const node = check.id === agentCheckId && isSilence(state) ? nodeNameOf(registration) : undefined;
     if (node !== undefined) return writeReason({ kind: 'agent-silent', node });
     if (silenceCodeOf(check.type, state.output) === 'ttl_expired') return noHeartbeat;
-    return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });
+    return writeReason({ kind, check: check.id, output: withOutput ? hideSecrets(state.output) : '' });
   }
   return undefined;
 }

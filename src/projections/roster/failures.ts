@@ -9,6 +9,7 @@ import { isPartOfNode } from '../../shared/replicated/consul/compat.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import { agentCheckId, nodeNameOf, silentSince } from '../../shared/replicated/nodes/nodes.ts';
+import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { InstanceObservation } from './observations.ts';
 
 const maxOutputCharacters = 120;
@@ -24,7 +25,7 @@ export function failureOfInstance(instance: Instance): Failure {
     kind: check ? 'check' : 'heartbeats',
     ...named,
     ...(node !== undefined && { node }),
-    ...(check?.output && { reason: shortLine(check.output, maxOutputCharacters) }),
+    ...(check?.output && { reason: shortLine(hideSecrets(check.output), maxOutputCharacters) }),
   };
 }
 

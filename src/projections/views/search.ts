@@ -3,6 +3,7 @@ import { TopN } from '../../shared/base/top-n.ts';
 import type { SearchHit } from '../../shared/model/overview.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
@@ -150,8 +151,8 @@ class TextSearch {
   #textOf({ registration: { id, interfaces, version } }: Instance): string | undefined {
     if (this.#isIn(id)) return id;
     for (const type in interfaces) {
-      const address = interfaces[type];
-      if (address !== undefined && this.#isIn(address)) return address;
+      const address = hideSecrets(interfaces[type] ?? '');
+      if (this.#isIn(address)) return address;
     }
     const isInVersion = this.#beginsVersion ? version.toLowerCase().startsWith(this.#lowerCase) : this.#isIn(version);
     return isInVersion ? version : undefined;

@@ -2,7 +2,6 @@ import { objectOf } from '../../shared/base/sparse-objects.ts';
 import { resemblesEnvironmentKey } from '../../shared/model/consul/environment-keys.ts';
 import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
 import { type AddressUse, addressProblems } from '../../shared/model/validation/address-problems.ts';
-import { hasSecret } from '../../shared/model/validation/secret-in-address.ts';
 import { callPolicyKeys, callPolicyProblem } from '../../shared/model/xds/call-policy.ts';
 import { xdsObstacleOf } from '../../shared/model/xds/endpoint.ts';
 import { longName } from '../../shared/replicated/environment-names.ts';
@@ -43,15 +42,12 @@ const mcpSchemes = ['http', 'https'];
 const notForXds =
   'xDS omits this instance, because it needs an IP address and a port. If you do not use xDS, write dns:///HOST:PORT to avoid this warning.';
 
-export const secretInTarget: string =
-  'The target contains a password or a token, and every reader of the registry can see it, also in the history. Send it in the "headers" of the check, which no read returns.';
-
 /**
  * Returns warnings about likely mistakes in a valid registration.
  * @param client the sender's address from `clientOf`; a sender on the member's own machine may register `localhost`
  */
 export function warningsFor(
-  { interfaces, metadata = {}, checks }: Pick<RegistrationBody, 'interfaces' | 'metadata' | 'checks'>,
+  { interfaces, metadata = {} }: Pick<RegistrationBody, 'interfaces' | 'metadata'>,
   client: string,
   hasRemoteCallers = false,
 ): readonly RegistrationWarning[] {
@@ -61,9 +57,6 @@ export function warningsFor(
     for (const message of interfaceProblems(type, interfaces[type] ?? '', { isRemote, hasRemoteCallers })) {
       warnings.push({ field: `interfaces.${type}`, message });
     }
-  }
-  for (const [position, { target }] of (checks ?? []).entries()) {
-    if (hasSecret(target ?? '')) warnings.push({ field: `checks.${position}.target`, message: secretInTarget });
   }
   for (const key of Object.keys(metadata)) {
     const meant = keyMeantIn(metadata, key);

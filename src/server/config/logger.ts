@@ -2,6 +2,7 @@ import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger, levels, pino } from 'pino';
 import { whereToRead } from '../../shared/base/runtime/installed-manual.ts';
 import { escapeControls, printable } from '../../shared/base/text/printable.ts';
+import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import { LogOutput } from './log-output.ts';
 
 const secretNames = [
@@ -38,9 +39,18 @@ export function createLogger(
     base: { ...bindings },
     timestamp: pino.stdTimeFunctions.isoTime,
     redact: { paths: secretPaths, censor: (value: unknown) => (withoutSecret.has(value) ? value : '(secret)') },
-    hooks: { streamWrite: (line: string) => escapeControls(withManualField(line)) },
+    hooks: { streamWrite: (line: string) => escapeControls(withManualField(withoutSecretsInTexts(line))) },
   };
   return pino(options, destination ?? standardLog());
+}
+
+/** Any text of a JSON line can quote an address, such as the message of an error. */
+function withoutSecretsInTexts(line: string): string {
+  return line.replace(/"[^"\\]*(?:\\.[^"\\]*)*"/g, (json) => {
+    const text: string = json.includes('\\') ? JSON.parse(json) : json.slice(1, -1);
+    const shown = hideSecrets(text);
+    return shown === text ? json : JSON.stringify(shown);
+  });
 }
 
 /** Adds the field `manual` to a JSON line that names a page of the manual. The field says where to open the page. */

@@ -1,5 +1,6 @@
 import { maxNodeMetaBytes } from '../model/nodes/node-records.ts';
 import { agentCheckId } from '../replicated/nodes/nodes.ts';
+import { hasSecret } from '../replicated/secrets.ts';
 import {
   type CheckDefinition,
   type ConsulDefinition,
@@ -63,6 +64,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   };
   const onlyAddsChecks = node.address === '' && all.length > 0 && !fields.has('Service');
   const request = { ...ofNode, node, keepsNode: fields.flag('SkipNodeUpdate') || onlyAddsChecks };
+  if (hasSecret(node.address)) throw invalid('Invalid Address: it contains a password or a token. Use only the host.');
   if (node.address === '' && !request.keepsNode) throw invalid('Must provide address. Set Address or SkipNodeUpdate.');
   if (!fields.has('Service')) {
     refuseUnspecifiedAddress(node.address, 'node');

@@ -9,6 +9,7 @@ import { refusalOfMove } from '../replicated/environment-refusals.ts';
 import { RegistryError } from '../replicated/errors.ts';
 import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
 import { assumedEnvironment, type Registration } from '../replicated/records.ts';
+import { shownInterfaces } from '../replicated/secrets.ts';
 import { sortedJson } from '../replicated/validation/json-values.ts';
 
 /** The fields of a registration or a record that show where an instance runs. */
@@ -45,7 +46,8 @@ function isSameInstance(wanted: IdHolder, listed: IdHolder): boolean {
   const address = addressOf(wanted);
   if (address !== undefined && !wildcard.test(address)) return address === addressOf(listed);
   // A wildcard or a missing address is the same on all machines. It identifies only an instance that has no process.
-  return listed.permanent === true && sortedJson(wanted.interfaces) === sortedJson(listed.interfaces);
+  const [own, other] = [wanted, listed].map(({ interfaces }) => sortedJson(shownInterfaces(interfaces)));
+  return listed.permanent === true && own === other;
 }
 
 export function takenIdError(wanted: IdHolder & InstanceKey, listed: IdHolder): RegistryError {

@@ -36,7 +36,8 @@ export const mistakenAddresses = [
 
 export const usableAddresses = [
   ['REST', 'https://Billing.example.com./v1/{id}?a=b:c@d'],
-  ['REST', 'http://user@billing_1:80'],
+  ['REST', 'http://billing_1:80'],
+  ['SQL', 'postgres://user@billing_1:80'],
   ['REST', 'http://büro.example:9000'],
   ['REST', 'http://[fd00::7]:9000'],
   ['REST', 'http://nonesuch.3scale.net'],

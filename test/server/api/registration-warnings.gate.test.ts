@@ -24,7 +24,7 @@ test.each([
   'ipv4:127.0.0.1:9001',
   'localhost:9001',
   'dns:///localhost:9001',
-  'http://user@localhost:9000',
+  'tcp://user@localhost:9000',
   'http://billing.localhost?a=b',
 ])('%s causes a warning if it was sent from another machine', (address) => {
   expect(warned({ gRPC: address })).toEqual([expect.stringContaining('interfaces.gRPC: Other machines cannot reach')]);
@@ -105,14 +105,6 @@ test('a long key of the metadata takes almost no time', () => {
   const before = process.cpuUsage();
   for (let count = 0; count < 200; count++) warned({ CLI: 'x' }, metadata);
   expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_000);
-});
-
-test('a secret in the target of a check gets a warning that does not repeat it', () => {
-  const targets = ['/health?verbose=1', '/health?token=hush', 'http://10.0.0.7/?a=1&api-key=hush', undefined];
-  const checks = targets.map((target) => ({ type: 'http' as const, target }));
-  const warnings = warningsFor({ interfaces: {}, checks }, clientOf(remote));
-  expect(warnings.map(({ field }) => field)).toEqual(['checks.1.target', 'checks.2.target']);
-  expect(JSON.stringify(warnings)).not.toContain('hush');
 });
 
 test('a min_up that is no whole number causes a warning, even in an update', () => {

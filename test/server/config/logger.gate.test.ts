@@ -16,6 +16,13 @@ describe('the log', () => {
     expect(JSON.parse(line).time).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/);
   });
 
+  it('hides the secrets in any text, and stays valid JSON', () => {
+    const err = new Error('Get "http://web/up?token=hush"\nhas failed');
+    const [line = ''] = logged((logger) => logger.warn({ err, targets: ['pg://a:hush@db'] }, 'pwd="a hush"'));
+    expect(line).not.toContain('hush');
+    expect(JSON.parse(line)).toMatchObject({ targets: ['pg://a:(hidden)@db'], msg: 'pwd=(hidden)' });
+  });
+
   it('keeps to its level', () => {
     expect(logged((logger) => logger.info('quiet'), 'warn')).toEqual([]);
   });

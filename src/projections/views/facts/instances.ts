@@ -13,7 +13,7 @@ import { instanceOf } from '../../../state/registry/catalog/packed-registration.
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
-import { absenceOf } from '../verdict/failure.ts';
+import { absenceOf, shownFailure } from '../verdict/failure.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';
 import { grouping } from '../verdict/shortage.ts';
 import {
@@ -128,7 +128,7 @@ function* findingEarlierFailures({ events, nowMs }: Scene, current: readonly Los
 function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]> {
   return (yield* grouping(vacancies)).map((group) => {
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
-    const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
+    const failure = vacancy && (vacancy.failure ? shownFailure(vacancy.failure) : absenceOf(vacancy));
     const own = vacancies.filter(({ kind, of }) => kind === group.kind && of.fate === group.fate);
     const labels = own.map(({ of }) => of.label ?? of.id).sort();
     const fate = group.instance

@@ -5,6 +5,7 @@ import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.t
 import type { Failure } from '../../../shared/model/verdict.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
+import { hideSecrets } from '../../../shared/replicated/secrets.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';
@@ -24,9 +25,14 @@ export function failureOf(
   // The output of a removed instance's check says nothing about the next registration of its id.
   const isOutdated = instance && vacancy?.failure?.kind === 'check';
   if (vacancy?.failure && !isOutdated)
-    return withRefusal(vacancy.failure, removalOf(vacancy.of, history)?.instance, refusals);
+    return withRefusal(shownFailure(vacancy.failure), removalOf(vacancy.of, history)?.instance, refusals);
   if (instance && standingOf(instance).hasFailed) return withRefusal(failureOfInstance(instance), instance, refusals);
   return vacancy && absenceOf(vacancy);
+}
+
+/** A stored roster can have the output of a check with a secret in it. */
+export function shownFailure(failure: Failure): Failure {
+  return failure.reason === undefined ? failure : { ...failure, reason: hideSecrets(failure.reason) };
 }
 
 /** Describes a vacancy in which nothing has crashed, and to which nothing has returned either. */

@@ -24,7 +24,7 @@ import { removalOf } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
-import { failureOf } from './failure.ts';
+import { failureOf, shownFailure } from './failure.ts';
 import type { LostDependents } from './needs.ts';
 import {
   beyondPreviews,
@@ -271,7 +271,7 @@ export class Verdicts {
       ...(usual > serving && { served_before: usual }),
       ...(vacancies.length > 0 && { vacancies: yield* grouping(vacancies) }),
       ...(failure && { failure }),
-      ...(noted?.failure && { spare_failure: noted.failure }),
+      ...(noted?.failure && { spare_failure: shownFailure(noted.failure) }),
     };
   }
 

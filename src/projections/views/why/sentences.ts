@@ -9,6 +9,7 @@ import { containerStarting, engineCheckIdOf } from '../../../shared/replicated/n
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
+import { hideSecrets, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { continuesDrain, isCrash, isSourceExpiry, type Loss } from './losses.ts';
 
@@ -42,7 +43,7 @@ export function subjectOf(labels: readonly string[]): string {
 
 /** Marks text from a client as a quotation on one line. Its own quotation marks are escaped. */
 export function quoted(text: string): string {
-  return JSON.stringify(shortLine(text, maxQuotedCharacters));
+  return JSON.stringify(shortLine(hideSecrets(text), maxQuotedCharacters));
 }
 
 function byWhom(event: RegistryEvent | undefined): string {
@@ -115,7 +116,7 @@ function describeFailedCheck({ instance, event }: Pick<Loss, 'instance' | 'event
   // A check of Consul's API is critical until its first report.
   if (type === 'ttl' && !output && event?.type === 'registered')
     return phrase`${subject} had not reported its ttl check`;
-  const where = target && labels.length === 1 && ` (${shortLine(target, maxQuotedCharacters)})`;
+  const where = target && labels.length === 1 && ` (${shortLine(shownTarget(target), maxQuotedCharacters)})`;
   return phrase`the ${type} check of ${subject}${where} failed${result}`;
 }
 

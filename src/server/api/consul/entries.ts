@@ -25,6 +25,7 @@ import { membersService } from '../../../shared/replicated/members-service.ts';
 import { isEngineSilent } from '../../../shared/replicated/nodes/engine-check.ts';
 import { agentCheckId, isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted, ownerOf } from '../../../shared/replicated/owners.ts';
+import { hideSecrets, shownTarget } from '../../../shared/replicated/secrets.ts';
 
 /** Builds the objects of Consul's responses. Each instance brings its own node (`nodeOf`) and that node's checks. */
 
@@ -153,9 +154,9 @@ export function toNodeChecks(entry: CatalogEntry): HealthCheck[] {
     if (!own?.ofNode) return [];
     const Status = statusOfCheck(state, instance);
     const ofAgent = Status === 'critical' ? 'Agent not live or unreachable' : alive.Output;
-    const Output = CheckID === agentCheckId ? ofAgent : (state?.output ?? '');
-    const Definition = own.shown ?? {};
-    return { ...alive, CheckID, Name: own.name, Status, Notes: own.notes, Output, Definition, ...indexesOf(entry) };
+    const Output = CheckID === agentCheckId ? ofAgent : hideSecrets(state?.output ?? '');
+    const [Name, Notes, Definition] = [hideSecrets(own.name), hideSecrets(own.notes), definitionOf(own)];
+    return { ...alive, CheckID, Name, Status, Notes, Output, Definition, ...indexesOf(entry) };
   });
   if (compat.consul.external) all.push(alive);
   if (isNode && instance.maintenance?.reason !== undefined) {
@@ -170,6 +171,11 @@ export function toNodeChecks(entry: CatalogEntry): HealthCheck[] {
     });
   }
   return all.sort((one, other) => (one.CheckID < other.CheckID ? -1 : 1));
+}
+
+function definitionOf({ shown = {} }: Pick<ConsulCheck, 'shown'> = {}): ConsulCheck['shown'] {
+  const kind = ['HTTP', 'GRPC', 'TCP'].find((each) => each in shown);
+  return kind ? { ...shown, [kind]: shownTarget(String(shown[kind])) } : shown;
 }
 
 export function checkOfNode({ name }: ShownNode): HealthCheck {
@@ -204,16 +210,16 @@ export function toServiceChecks(entry: CatalogEntry): HealthCheck[] {
   const shown = (CheckID: string, Type: string, Status: string, Output: string, own?: Omit<ConsulCheck, 'status'>) => ({
     Node: nodeOf(service).name,
     CheckID,
-    Name: own?.name ?? `Service '${service.name}' check`,
+    Name: own ? hideSecrets(own.name) : `Service '${service.name}' check`,
     Status,
-    Notes: own?.notes ?? '',
-    Output,
+    Notes: hideSecrets(own?.notes ?? ''),
+    Output: hideSecrets(Output),
     ServiceID: service.id,
     ServiceName: service.name,
     // These are the current tags. Consul keeps the tags from the time when the check was registered.
     ServiceTags: service.tags,
     Type,
-    Definition: own?.shown ?? {},
+    Definition: definitionOf(own),
     ...indexesOf(entry),
   });
   const withoutResult = instance.presumed && isTakenAsUp(instance) ? presumedOutput : '';

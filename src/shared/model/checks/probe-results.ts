@@ -7,6 +7,7 @@ import {
   maxOutputBytes,
   silenceOutputs,
 } from '../../replicated/checks/checks.ts';
+import { hideSecrets } from '../../replicated/secrets.ts';
 import type { McpFindings } from './mcp-findings.ts';
 
 /** The status `unknown` means that this member could not probe the check. The output then says why. */
@@ -17,10 +18,14 @@ export interface ProbeResult extends CheckResult {
   readonly mcp?: McpFindings | undefined;
 }
 
-/** Shortens a text to `maxOutputBytes`, without splitting a character. */
+/** An output can have megabytes, of which only the start is kept. */
+const maxSearchedCharacters = 16 * maxOutputBytes;
+
+/** Shortens a text to `maxOutputBytes`, without splitting a character. Secrets go first, because a cut can disguise one. */
 export function asOutput(text: string): string {
+  const shown = hideSecrets(text.slice(0, maxSearchedCharacters));
   const bytes = new Uint8Array(maxOutputBytes);
-  return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
+  return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(shown, bytes).written));
 }
 
 type SilenceCode = keyof typeof silenceOutputs;

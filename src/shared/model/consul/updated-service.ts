@@ -11,6 +11,7 @@ import type { Metadata, Registration } from '../../replicated/records.ts';
 import { sealed } from '../../replicated/validation/validation.ts';
 import { externalKey } from '../nodes/node-records.ts';
 import { metadataOf, nativeTagsOf, versionOf, versionTagPrefix } from './native-fields.ts';
+import { withShownAddresses } from './shown-addresses.ts';
 import { updatedAddress } from './updated-address.ts';
 
 type Meta = ConsulService['meta'];
@@ -24,12 +25,13 @@ const notAlwaysCopied: readonly string[] = ['dependencies', 'environment', 'min_
 /** A read asks for the service of each instance several times. */
 const known = new WeakMap<Registration, ConsulService>();
 
-/** Returns the service of an instance from Consul's API with all updates, and `undefined` for any other instance. */
+/** Returns the service of an instance from Consul's API as reads show it, and `undefined` for any other instance. */
 export function consulServiceOf(registration: Registration): ConsulService | undefined {
   const service = registration.compat?.consul;
+  if (!service) return undefined;
   // Nobody can update the instances of a host agent or a source. Their owners always send both forms together.
-  if (!service || service.hosted || registration.source !== undefined) return service;
-  const current = known.get(registration) ?? withUpdates(service, registration);
+  if (service.hosted || registration.source !== undefined) return withShownAddresses(service);
+  const current = known.get(registration) ?? withShownAddresses(withUpdates(service, registration));
   known.set(registration, current);
   return current;
 }

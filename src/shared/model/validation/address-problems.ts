@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { parseUrl } from '../../base/parse-url.ts';
-import { hasSecret } from './secret-in-address.ts';
+import { hideSecrets } from '../../replicated/secrets.ts';
 
 export interface AddressUse {
   /** Whether the registration came from another machine, in which case `localhost` is a mistake. */
@@ -23,15 +23,13 @@ const networkAddress =
   /^(?:(?:https?|wss?|grpcs?|tcp):\/\/\S*|[a-z][a-z\d+.-]*:\/\/(?:[^\s/@]*@)?[^\s/,:@]+:\d+(?:[/?]\S*)?|\d+(?:\.\d+){3}:\d*)$/i;
 
 /**
- * Returns warnings about a valid address that callers probably cannot use, or that reveals a secret. No warning
+ * Returns warnings about a valid address that callers probably cannot use, or that has a secret. No warning
  * contains a password.
  */
-export function addressProblems(address: string, { isRemote, hasRemoteCallers, isEndpoint }: AddressUse): string[] {
-  if (ordinary.test(address)) return [];
-  const problems: string[] = [];
-  if (hasSecret(address)) {
-    problems.push('The address contains a password, and every reader of the registry can see it. Remove it.');
-  }
+export function addressProblems(given: string, { isRemote, hasRemoteCallers, isEndpoint }: AddressUse): string[] {
+  if (ordinary.test(given)) return [];
+  const address = hideSecrets(given);
+  const problems = address === given ? [] : [hiddenFromCallers];
   const isChecked = isEndpoint || networkAddress.test(address);
   if (isChecked && /\$[{(]|\{\{/.test(address)) return [...problems, unreplaced];
   for (const target of targetsIn(address, isEndpoint)) {
@@ -47,6 +45,9 @@ export function addressProblems(address: string, { isRemote, hasRemoteCallers, i
   }
   return [...new Set(problems)];
 }
+
+const hiddenFromCallers =
+  'The address contains a password or a token, which reads hide. Give it to the callers in their own configuration.';
 
 const unreplaced = 'The address contains a variable or placeholder that was not replaced. Use its value.';
 

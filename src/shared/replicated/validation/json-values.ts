@@ -1,4 +1,5 @@
 import { invalidField } from '../errors.ts';
+import { hideSecrets } from '../secrets.ts';
 
 /** Nesting is limited, because deeper metadata could overflow the stack of a recursive parser or encoder. */
 const maxDepth = 32;
@@ -80,13 +81,15 @@ export function sortedJson(value: unknown): string {
 
 /** Shortens a refused value to about 100 characters, so that an error can show it. */
 export function shortened(value: unknown): unknown {
-  if (typeof value === 'string') return value.length > 100 ? beginningOf(value) : value;
+  if (typeof value === 'string') return beginningOf(value);
   if (typeof value !== 'object' || value === null) return value;
   const json = JSON.stringify(value) ?? '';
-  return json.length > 100 ? beginningOf(json) : value;
+  const shown = beginningOf(json);
+  return shown === json ? value : shown;
 }
 
-/** Cuts the text without splitting a surrogate pair, because strict JSON parsers refuse half of a pair. */
+/** Hides secrets, and cuts the text without splitting a surrogate pair, because strict JSON parsers refuse half of a pair. */
 function beginningOf(text: string): string {
-  return `${text.slice(0, 100).replace(/\p{Surrogate}$/u, '')}…`;
+  const shown = hideSecrets(text.slice(0, 2_000));
+  return shown.length > 100 ? `${shown.slice(0, 100).replace(/\p{Surrogate}$/u, '')}…` : shown;
 }

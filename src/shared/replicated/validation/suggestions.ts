@@ -1,4 +1,5 @@
 import semver from 'semver';
+import { hideSecrets } from '../secrets.ts';
 import { checkInterface } from './interfaces.ts';
 import { nameQuestion } from './meant-name.ts';
 import { isInstanceId, isTag } from './registration-schemas.ts';
@@ -14,7 +15,7 @@ export function questionFor(field: string, value: unknown, isQuery: boolean): st
   if (nameFields.test(field)) return nameQuestion(value);
   // The other fields, such as `version`, follow other rules in a query.
   const meant = isQuery ? undefined : suggestionFor(field, value);
-  return meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  return meant === undefined ? '' : ` Did you mean "${hideSecrets(meant)}"?`;
 }
 
 /**

@@ -268,6 +268,9 @@ function isLeaseId(value: unknown): boolean {
   return Number.isSafeInteger(value) && (value as number) > 0;
 }
 
+/** An error does not repeat the value of these fields, because a secret in them can have any form. */
+const mayHoldSecret = /^checks(\.\d+(\.(target|body|headers).*)?)?$/s;
+
 /** Validates the input with a schema, and throws the first problem as a `RegistryError`. */
 export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCode, root = ''): T {
   const parsed = safeParse(schema, input, { reportInput: true });
@@ -289,7 +292,7 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
   const question = questionFor(field, issue.input, code !== 'validation_error');
   throw new RegistryError(special ?? code, `${field || 'The body'} ${problem}.${question}`, {
     field: field || undefined,
-    value: unknownKey === undefined ? shortened(issue.input) : undefined,
+    value: unknownKey === undefined && !mayHoldSecret.test(field) ? shortened(issue.input) : undefined,
   });
 }
 

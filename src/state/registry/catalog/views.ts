@@ -8,6 +8,7 @@ import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { shownOf } from '../../../shared/replicated/maintenance.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { hideSecrets, shownInterfaces, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { copySetFields, isPlain, optionalClientFields } from '../../../shared/replicated/stored/fields.ts';
 import { memoryOf } from '../../../shared/replicated/stored/logged-registration.ts';
 
@@ -36,7 +37,7 @@ const records = new RecentMap<Instance, InstanceRecord>(processBudget.records, (
 );
 
 /**
- * Returns the public record of an instance. An unchanged instance gives the same cached object, so encodings that are
+ * Returns the public record of an instance, without its secrets. An unchanged instance gives the same cached object, so encodings that are
  * cached for that object are reused too.
  */
 export const toRecord = memoize(records, newRecord);
@@ -48,7 +49,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     name: registration.name,
     id: registration.id,
     version: registration.version,
-    interfaces: registration.interfaces,
+    interfaces: shownInterfaces(registration.interfaces),
     metadata: registration.metadata,
     ttl: registration.ttl,
     status,
@@ -82,7 +83,8 @@ function checkRecordsOf({ registration, checks = [] }: Instance): CheckRecord[] 
     const check = registration.checks?.[position];
     if (!check) return [];
     const { headers: _headers, body: _body, ...shown } = check;
-    const record = { ...shown, status, output, since: formatTimestamp(sinceMs) };
+    const target = shownTarget(check.target);
+    const record = { ...shown, target, status, output: hideSecrets(output), since: formatTimestamp(sinceMs) };
     return isCheckOfNode(registration, position) ? { ...record, of_node: true } : record;
   });
 }

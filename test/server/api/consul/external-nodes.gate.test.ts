@@ -4,7 +4,7 @@ import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
-import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';
+import { serveDns, startMember } from '../dns/dns-member.ts';
 
 useVirtualTime();
 
@@ -161,15 +161,6 @@ test('a forbidden target in a check of the node leaves no service behind', async
   const response = await send('PUT', 'catalog/register', { ...service('db'), ...node, Check: ping });
   expect(response).toMatchObject({ status: 400, body: expect.stringContaining('check-only') });
   expect(await read('catalog/nodes')).toEqual([]);
-});
-
-test('the member warns of a secret in the URL of a check, and does not log the secret', async () => {
-  const { write, member } = await start();
-  const warn = vi.spyOn(apisOf(member).logger, 'warn');
-  onTestFinished(() => warn.mockRestore());
-  const Definition = { HTTP: 'http://127.0.0.50/up?token=abc', Interval: '1s' };
-  await write({ ...node, Checks: [ping, { CheckID: 'up', Definition }] });
-  expect(warn.mock.calls).toEqual([[{ node: 'rds', check: 'up' }, expect.stringContaining('every reader')]]);
 });
 
 test("near puts a node first, and _agent means the caller's node", async () => {

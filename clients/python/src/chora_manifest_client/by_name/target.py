@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Optional, Tuple
 
+from ..hidden_secrets import without_hidden_parts
 from ..records import ServiceRecord
 from ..served_as import mark_of
 from .circuit_breaker import CircuitBreaker
@@ -20,7 +21,7 @@ class Target:
         self.mark = mark_of(record.get("metadata", {}))
         self.breaker = breaker
         self.responses = responses
-        base, _, self._query = address.partition("?")
+        base, _, self._query = without_hidden_parts(address).partition("?")
         scheme, _, rest = base.partition("://")
         self.scheme = scheme.lower()
         self.authority, slash, path = rest.partition("/")

@@ -11,6 +11,7 @@ _PASSWORD = re.compile(
     r"://[^/?#@:]*:[^/?#]+@|[?&](password|(access[_-]|auth[_-])?token|api[_-]?key|(client[_-])?secret)=[^&]",
     re.IGNORECASE,
 )
+_HIDDEN = "The address contains a password or a token, which reads hide. Give it to the callers in their own configuration."
 _UNREPLACED = "The address contains a variable or placeholder that was not replaced. Use its value."
 _FIX = "Use the name or IP address of the machine."
 _MAX_TARGETS = 8
@@ -24,7 +25,7 @@ def address_problems(address: str, is_endpoint: bool) -> List[str]:
     """``is_endpoint``: whether it must be a network address. Other interfaces can be commands."""
     problems: List[Optional[str]] = []
     if _PASSWORD.search(address):
-        problems.append("The address contains a password, and every reader of the registry can see it. Remove it.")
+        problems.append(_HIDDEN)
     if is_endpoint or _NETWORK_ADDRESS.fullmatch(address):
         if re.search(r"\$[{(]|\{\{", address):
             problems.append(_UNREPLACED)
