@@ -1,5 +1,6 @@
 import type { ForwardedCommand } from '../../src/consensus/transport/transport.ts';
 import { withOrigin } from '../../src/member/checks/check-origin.ts';
+import { withFollowingTargets } from '../../src/member/checks/following-targets.ts';
 import type { MemberContext } from '../../src/member/context/member-context.ts';
 import { PendingCalls } from '../../src/member/log/pending-calls.ts';
 import { Quotas } from '../../src/member/log/quotas.ts';
@@ -77,7 +78,10 @@ export class RegistryWorld implements ReplicatedLog {
       watches: new WatchHub(new History(this.machine.state.position, this.context.scheduler), this.scheduler),
       quotas: new Quotas(this.context, testReports()),
       slowGateways: { add() {} },
-      checks: { vet: (registration, options) => withOrigin(this.context, registration, options) },
+      checks: {
+        vet: (registration, options) => withOrigin(this.context, registration, options),
+        follow: (...update) => withFollowingTargets(this.context, ...update),
+      },
     });
   }
 

@@ -23,6 +23,7 @@ import { HeartbeatTally } from './heartbeat-tally.ts';
 import { callHook, type KeepOptions, labelOf, reportSuperseded } from './keep-options.ts';
 import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
 import { reportOf, type StopOptions, type StopReport } from './stopping.ts';
+import { updatedBody } from './updated-body.ts';
 
 /** The time limit of a heartbeat is its interval, but at least this time, and at most the client's own timeout. */
 const minBeatMs = 1_000;
@@ -214,13 +215,9 @@ export class KeptRegistration implements AsyncDisposable {
       const update = { ...given, lease_id, name: this.name, id: this.id };
       const { clusterChanges } = this.#keeping.calls;
       const record = await this.#keeping.calls.update(update, options);
-      const { version, interfaces, metadata } = jsonCopy(record);
       // With the lease of another process, the record has the addresses of that process.
       if (record.lease_id !== this.leaseId) return record;
-      // An update does not move checks. The next registration must not either, and their interface may be gone.
-      const checks =
-        given.interfaces && this.#body.checks?.map((check, at) => ({ ...check, target: record.checks?.[at]?.target }));
-      this.#body = { ...this.#body, version, interfaces, metadata, ...(checks && { checks }) };
+      this.#body = updatedBody(this.#body, update, jsonCopy(record));
       this.#updatedIn ??= clusterChanges;
       // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
       this.#unconfirmed = null;
@@ -242,7 +239,7 @@ export class KeptRegistration implements AsyncDisposable {
       };
     };
     if (!this.#body.checks?.length) return void (await this.update(changesOf(this.#body)));
-    // An update would leave the checks at the old address.
+    // An update would leave the explicit targets of checks at the old address.
     await this.#inTurn(async () => {
       if (this.#isStopped) return;
       const body = this.#body;

@@ -37,6 +37,7 @@ import type { ReplicatedLog } from '../log/replicated-log.ts';
 import { withOrigin } from './check-origin.ts';
 import type { CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';
+import { withFollowingTargets } from './following-targets.ts';
 import { type CheckObservation, nobodyProbes, ProbeRunner } from './probe-runner.ts';
 import { Probers, type WorkingMember } from './probers.ts';
 import { McpFindingsWriter, type Update } from './tools-update.ts';
@@ -133,6 +134,23 @@ export class CheckKeeper {
     this.#assign(leaseId, 0);
   }
 
+  /** Call this when an instance has changed and kept its lease. A target that has moved is probed at once. */
+  updated(leaseId: number): void {
+    if (!this.#context.state.catalog.checked.probed.has(leaseId)) return;
+    const before = this.#duties.get(leaseId);
+    this.#assign(leaseId, 0);
+    if (this.#duties.get(leaseId) !== before) this.#nextRoundMs = this.#nowMs;
+  }
+
+  /**
+   * Completes an update with the targets that follow its interfaces.
+   * @throws RegistryError `validation_error` for a target that no probe may reach
+   */
+  follow(before: Registration, after: Registration, options: ServedOptions): Promise<Registration> {
+    this.#context.facilities.probes?.avoid(this.#cluster.memberPorts);
+    return withFollowingTargets(this.#context, before, after, options);
+  }
+
   /** Call this when a snapshot has replaced the state. The next round then shares out all instances again. */
   restored(): void {
     this.#probers = this.#probersOf([]);
@@ -189,7 +207,9 @@ export class CheckKeeper {
       this.#duties.delete(leaseId);
       return;
     }
-    if (this.#duties.has(leaseId)) return;
+    const known = this.#duties.get(leaseId);
+    if (known?.every(({ check, position }) => check.target === checks[position]?.target)) return;
+    for (const duty of known ?? []) this.#reports.delete(duty);
     const duties = checks.flatMap((check, position): Duty | [] => {
       if (!isProbed(check)) return [];
       const dueMs = this.#nowMs + this.#upTo(Math.min(withinMs, check.interval * 1_000));

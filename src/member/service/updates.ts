@@ -4,10 +4,12 @@ import type { CommandResult, Instance, RegisterCommand } from '../../shared/repl
 import { ownerOf, refuseExternalNode, refuseHosted } from '../../shared/replicated/owners.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
+import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import { unavailable } from '../log/call-errors.ts';
 import type { Heartbeats } from './heartbeats.ts';
+import { withStoredSecrets } from './writes/hidden-secrets.ts';
 import { withOwningNode } from './writes/owning-node.ts';
 
 /** @throws RegistryError if the command is refused */
@@ -20,6 +22,7 @@ type Submit = (command: RegisterCommand, update: InstanceUpdate, options: WriteO
 export class Updates {
   readonly #context: MemberContext;
   readonly #heartbeats: Heartbeats;
+  readonly #checks: Pick<CheckKeeper, 'follow'>;
   readonly #submit: Submit;
   /**
    * The last update in progress for each instance. Updates of one instance run in sequence, because only one of several
@@ -27,9 +30,10 @@ export class Updates {
    */
   readonly #last = new Map<string, Promise<InstanceRecord>>();
 
-  constructor(context: MemberContext, heartbeats: Heartbeats, submit: Submit) {
+  constructor(context: MemberContext, heartbeats: Heartbeats, checks: Pick<CheckKeeper, 'follow'>, submit: Submit) {
     this.#context = context;
     this.#heartbeats = heartbeats;
+    this.#checks = checks;
     this.#submit = submit;
   }
 
@@ -64,7 +68,7 @@ export class Updates {
       refuseExternalNode(instance.registration);
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry
       // could undo a newer write.
-      const command = this.#commandFor(instance, update, options);
+      const command = await this.#commandFor(instance, update, options);
       const result = await this.#submit(command, update, { ...options, timeoutMs: untilMs - this.#context.nowMs() });
       if (result.type !== 'registered') continue;
       const written = { ...instance, registration: command.registration, revision: result.result.revision };
@@ -75,12 +79,14 @@ export class Updates {
     );
   }
 
-  #commandFor(
+  async #commandFor(
     { registration: before, revision }: Instance,
     update: InstanceUpdate,
     options: WriteOptions,
-  ): RegisterCommand {
-    const registration = withOwningNode(withRemovedMeta(updated(before, update), before), options);
+  ): Promise<RegisterCommand> {
+    const patched = withStoredSecrets(updated(before, update), before);
+    const after = update.interfaces && before.origin ? await this.#checks.follow(before, patched, options) : patched;
+    const registration = withOwningNode(withRemovedMeta(after, before), options);
     const isAdded = (dependency: string) => !before.metadata.dependencies?.includes(dependency);
     const validateDependencies =
       this.#context.settings.validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);

@@ -155,7 +155,9 @@ function differs(field: ShownField, instance: Instance, previous: Instance): boo
   if (field === 'maintenance') return isInMaintenance(instance) !== isInMaintenance(previous);
   if (field === 'warning') return instance.registration.reported?.warning !== previous.registration.reported?.warning;
   if (field === 'checks') {
-    return instance.checks !== previous.checks && !isEqual(toRecord(instance).checks, toRecord(previous).checks);
+    const mayDiffer =
+      instance.checks !== previous.checks || instance.registration.checks !== previous.registration.checks;
+    return mayDiffer && !isEqual(toRecord(instance).checks, toRecord(previous).checks);
   }
   if (fields[field].setBy === 'operator') {
     const setting = field as keyof Maintenance;

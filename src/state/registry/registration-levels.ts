@@ -8,6 +8,7 @@ export function levelOfRegistration(registration: Registration): number {
   const consul = registration.compat?.consul;
   let level = consul?.hosted ? levelFor.hostedInstances : fields.name.level;
   if (consul?.external || consul?.checks?.some(({ shown }) => shown)) level = levelFor.externalNodes;
+  if (registration.origin?.explicit) level = levelFor.explicitTargets;
   for (const name of optionalStoredFields) {
     if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
   }

@@ -85,7 +85,12 @@ const textMap = z.record(z.string(), z.string());
 /** The fields that a member adds to a registration. The leader validates them, because the member may run another release. */
 export const storedParts = z.object({
   origin: z
-    .strictObject({ address: z.string(), member: z.string().optional(), hosts: z.array(z.string()).optional() })
+    .strictObject({
+      address: z.string(),
+      member: z.string().optional(),
+      hosts: z.array(z.string()).optional(),
+      explicit: z.array(z.int()).max(maxChecks).optional(),
+    })
     .optional(),
   compat: z
     .strictObject({
@@ -180,7 +185,7 @@ function parseUrl(
   // In Node.js 20, `URL.canParse` rejects a host such as `bücher.test` once the JIT compiler has optimized its caller.
   const url = URL.parse(given, relativeTo);
   if (url?.username || url?.password) {
-    throw wrong('target', 'contains a user or password, which every reader could see. Send credentials in headers');
+    throw wrong('target', 'contains a user or password, which probes do not send. Send credentials in headers');
   }
   if (url && /^https?:$/.test(url.protocol) && endpointOf(url.href)) return url.href;
   const fullUrl = `a URL such as "http://10.0.0.1:9000/${rule.examplePath}"`;

@@ -96,6 +96,8 @@ export interface CheckOrigin {
   readonly member?: string | undefined;
   /** The hosts in the instance's interfaces. They are stored, and allowed as targets, only if the registration had a token. */
   readonly hosts?: readonly string[] | undefined;
+  /** The positions of the checks whose targets the client has written in full, although an interface yields them too. */
+  readonly explicit?: readonly number[] | undefined;
 }
 
 export type ProbedType = Exclude<CheckType, 'ttl' | 'reported'>;

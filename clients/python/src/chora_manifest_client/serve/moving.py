@@ -97,7 +97,7 @@ def _move(leases: Leases, name: str, instance_id: str, moved: Callable[[str], st
         if not body.get("checks"):
             leases.update(name, instance_id, changes)
             return True
-        # An update would leave the checks at the old address.
+        # An update would leave the explicit targets of checks at the old address.
         body["checks"] = [{**each, "target": moved(each["target"])} if each.get("target") else each for each in body["checks"]]
         body.update(changes, metadata={**body.get("metadata", {}), **changes.get("metadata", {})})
         leases.register(name, instance_id, arguments.json_body(body), last_lease_id=last.lease_id)
