@@ -39,12 +39,19 @@ test('a read omits the keys of other prefixes, and marks the result as filtered'
   expect(await headOf(reader, 'app/?recurse')).toMatchObject({ statusCode: 200, filtered: undefined });
 });
 
+test('a missing key gets 404 only within the prefixes of the token', async () => {
+  expect(await statusOf(reader, 'GET', 'kv/app/absent')).toBe(404);
+  const refused = { status: 403, body: expect.stringContaining('read the key "apple"') };
+  expect(await member.ask(reader, 'GET', '/v1/kv/apple')).toMatchObject(refused);
+});
+
 test('a caller without rights on keys cannot find out which keys exist, and cannot write', async () => {
   for (const token of [null, ofServices, 'the-shared-token-of-all-services']) {
-    const absent = await headOf(token, 'absent');
+    const absent = await headOf(token, 'absent?recurse');
     expect(absent).toMatchObject({ statusCode: 404, filtered: 'true' });
-    for (const path of ['app/a', 'app/a?raw', 'app?keys', '?recurse'])
-      expect(await headOf(token, path)).toEqual(absent);
+    for (const path of ['app/a?recurse', 'app?keys', '?recurse']) expect(await headOf(token, path)).toEqual(absent);
+    for (const path of ['absent', 'app/a', 'app/a?raw', 'app/a?stale', 'app/a?index=99999999999999&wait=1m'])
+      expect(await headOf(token, path)).toMatchObject({ statusCode: 403, index: undefined });
     expect(await statusOf(token, 'PUT', 'kv/app/a')).toBe(403);
     for (const verb of ['get', 'get-tree', 'check-index', 'check-not-exists', 'set']) {
       expect(await transact(token, [verb, 'app/a'])).toBe(403);
