@@ -149,6 +149,8 @@ export const levelFor = {
   serviceMinimums: 16,
   /** Each claim, session and leadership of a restored backup blocks its own lock for its ttl. */
   restoredHolders: 16,
+  /** A registration notes which targets of its checks are explicit, although an interface yields them too. */
+  explicitTargets: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -128,7 +128,10 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
     // A script must learn what was written, even if the registry fails halfway.
     io.write((await renderData(outcomes, flags.output)) ?? '');
   }
-  if (isUncertain) io.writeError('note: the headers and bodies of checks were not compared: no read returns them\n');
+  if (isUncertain)
+    io.writeError(
+      'note: passwords, tokens and the headers and bodies of checks were not compared: no read returns them\n',
+    );
   const [first] = errors;
   if (!first) return;
   const count = `${errors.length} of ${steps.length} ${steps.length === 1 ? 'entry' : 'entries'}`;

@@ -14,7 +14,6 @@ import { toDefinition } from '../../../shared/consul/mapping.ts';
 import { mayChange } from '../../../shared/model/access/write-rights.ts';
 import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { hasSecret } from '../../../shared/model/validation/secret-in-address.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { keyOfExternalNode, keyOfNode, nodeOf } from '../../../shared/replicated/consul/compat.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -26,7 +25,6 @@ import { isHidden } from '../access/hidden-instances.ts';
 import { instancesOfNode } from '../nodes/belongings.ts';
 import { findNode } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
-import { secretInTarget } from '../registration-warnings.ts';
 import { ConsulAgent, hasCode, maxAttempts } from './consul-agent.ts';
 
 /** These keys only ask consul-esm to run the checks of a node. Members do that anyway, so a request can do without them. */
@@ -54,7 +52,6 @@ export class ConsulCatalog {
   readonly #node: string;
   readonly #options: ServedOptions;
   readonly #caller: Permissions;
-  readonly #logger: Services['logger'];
 
   /** @throws RegistryError as the constructor of `ConsulAgent` */
   constructor(services: Services, compat: CompatService, node: string, options: ServedOptions, caller: Permissions) {
@@ -63,7 +60,6 @@ export class ConsulCatalog {
     this.#node = node;
     this.#options = options;
     this.#caller = caller;
-    this.#logger = services.logger;
   }
 
   async register(request: CatalogRegistration): Promise<void> {
@@ -95,7 +91,6 @@ export class ConsulCatalog {
     await this.#registerService(request, wanted, node);
     if (writesNode) await this.#changeNode((current) => nodeAfter(request, current ?? wanted));
     if (node) await this.#updateCopies();
-    this.#warnOfSecrets(request);
   }
 
   /**
@@ -119,12 +114,6 @@ export class ConsulCatalog {
       'forbidden',
       `The token "${identity.name}" may read nothing at the node ${this.#node}. Set Address to the address of that node, or choose another Node.`,
     );
-  }
-
-  /** The warning goes to the log, because Consul's response has no place for one. */
-  #warnOfSecrets({ node, service, check: added }: CatalogRegistration): void {
-    for (const { check } of [node.checks, service?.checks ?? [], added?.definition ?? []].flat())
-      if (hasSecret(check.target ?? '')) this.#logger.warn({ node: this.#node, check: check.id }, secretInTarget);
   }
 
   /** Removes a service or else a check, or the node with all its services if both ids are empty. */

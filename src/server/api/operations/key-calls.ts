@@ -28,8 +28,12 @@ export async function readKeys(
   services: Services,
   query: KeysQuery,
   options: ServedOptions,
-  { identity }: Permissions,
+  caller: Permissions,
 ): Promise<VisibleKeys> {
+  const { identity } = caller;
+  // A list is only filtered, as in Consul, because Spring reads prefixes that it may not have been granted.
+  if (!query.isPrefix && !mayReadKey(identity, query.key))
+    throw caller.refusalTo(`read the key ${JSON.stringify(query.key.slice(0, 100))}`);
   // A query outside of the caller's prefixes is not run. Its index and `isFiltered` would reveal which keys exist.
   const isInReach = canFindAny(identity, query);
   const found = await requireKeys(services).read(isInReach ? query : nothing, options);
