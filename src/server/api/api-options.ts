@@ -83,6 +83,8 @@ export interface CompatOptions {
   readonly consulIds: 'agent' | 'cluster';
   /** The port on which this member serves DNS, or `null` if it serves no DNS. */
   readonly dnsPort?: number | null;
+  /** The host that this member advertises to other machines. It is absent if the member advertises only loopback. */
+  readonly networkHost?: string | undefined;
 }
 
 /** The administrative operations of a member, which only operators may call. */

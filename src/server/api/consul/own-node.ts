@@ -8,8 +8,9 @@ import type { ShownNode } from '../../../shared/replicated/consul/compat.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
+import { defaultAddressOf } from './default-address.ts';
 import { askedDatacenter } from './regions.ts';
-import { machineOf, resolveAgent } from './requests.ts';
+import { resolveAgent } from './requests.ts';
 
 export interface OwnNode extends ShownNode {
   /** The agent whose services the node has. It is empty if ids are unique in the whole cluster. */
@@ -31,6 +32,6 @@ export async function ownNodeOf(
   const agent = resolveAgent(request, options);
   // The services that were registered from loopback have their member as their agent.
   const isLocal = agent === options.nodeId;
-  const address = isLocal || agent === '' ? machineOf(request) : agent;
+  const address = isLocal || agent === '' ? defaultAddressOf(request, options) : agent;
   return { name: member.id, address, agent: isLocal ? member.id : agent };
 }

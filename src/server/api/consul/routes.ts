@@ -25,6 +25,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
+import { defaultAddressOf } from './default-address.ts';
 import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
 import { reachingInstancesOfProxy } from './instances-of-proxy.ts';
 import { keyRoutes } from './keys/routes.ts';
@@ -34,16 +35,7 @@ import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import {
-  flagOf,
-  machineOf,
-  parseHostedNode,
-  prepare,
-  resolveAgent,
-  restOfPath,
-  sendError,
-  valuesOf,
-} from './requests.ts';
+import { flagOf, parseHostedNode, prepare, resolveAgent, restOfPath, sendError, valuesOf } from './requests.ts';
 import { type ConsulSelection, type Form, forms, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -185,7 +177,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const asked = scope.of === 'agent' ? undefined : askedDatacenter(request, options);
     const isNearest = asked === nearestDatacenter || undefined;
     const [named] = valuesOf(request, 'near');
-    const near = named === '_agent' ? machineOf(request) : named?.toLowerCase();
+    const near = named === '_agent' ? defaultAddressOf(request, options) : named?.toLowerCase();
     const isForHostAgent = (scope.of === 'agent' && parseHostedNode(request) !== undefined) || undefined;
     const view = viewOf(form, { datacenter, isNearest, isForHostAgent, near, filter, nodeMeta, ...own });
     const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
@@ -278,7 +270,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
     }));
   return [
     write('service/register', operations.registerConsulService, (request, agent) => ({
-      service: parseService(request.body, agent, machineOf(request)),
+      service: parseService(request.body, agent, defaultAddressOf(request, options)),
       keepsChecks: !flagOf(request, 'replace-existing-checks'),
     })),
     ...hostedRoutes(options),
@@ -401,7 +393,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
         },
         Meta: {},
         // Consul has no such field. It tells a caller whose ids it uses, and which address its services get by default.
-        Manifest: { Agent: resolveAgent(request, options), Address: machineOf(request) },
+        Manifest: { Agent: resolveAgent(request, options), Address: defaultAddressOf(request, options) },
       };
     }),
   ];

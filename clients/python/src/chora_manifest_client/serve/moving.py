@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import json
 import logging
 import re
@@ -15,7 +14,7 @@ from ..errors import ForbiddenError, ManifestError, ServiceNotFoundError
 from ..leases import Leases
 from ..member import Request
 from .definition import SERVER_KEY, Definition, address_text
-from .own_host import has_address, is_detected
+from .own_host import has_address, is_detected, is_loopback
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -37,7 +36,7 @@ def following_address(service: Definition, instance: Any, bound: Optional[str], 
         is_lost = not has_address(current)
         found = service.find_host(bound) if is_lost or lost else current
         # A machine without a network has only its loopback address, which no caller reaches.
-        if found == current or _is_loopback(found):
+        if found == current or is_loopback(found):
             return None
         return found if is_lost or found in lost else None
 
@@ -59,7 +58,7 @@ def following_address(service: Definition, instance: Any, bound: Optional[str], 
                     text = "service %r has moved from %s to %s, because the address of its machine has changed"
                     _logger.warning(text, instance.name, old, new)
 
-    if is_detected(bound) and not _is_loopback(host):
+    if is_detected(bound) and not is_loopback(host):
         fork_safety.daemon_thread(lambda: follow(host), "manifest-serve-address").start()
     try:
         yield
@@ -71,12 +70,6 @@ def _ask_member(leases: Leases, name: str, instance_id: str) -> None:
     """Raises ``ManifestError`` unless a member responds. A token may write a service that it may not read."""
     with suppress(ForbiddenError, ServiceNotFoundError):
         leases.calls.call(Request("GET", f"/v1/services/{name}/instances", (("instance_id", instance_id),)))
-
-
-def _is_loopback(host: str) -> bool:
-    with suppress(ValueError):
-        return ipaddress.ip_address(host).is_loopback
-    return host == "localhost"
 
 
 def _replacing(old: str, new: str) -> Callable[[str], str]:
