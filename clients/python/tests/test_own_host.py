@@ -7,7 +7,7 @@ import socket
 import socketserver
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from typing import Optional
+from typing import Any, Optional
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -38,7 +38,7 @@ class OwnHost(unittest.TestCase):
         self.addCleanup(client.close)
         original, advertised = rest.RestApi._cluster, registry.url.replace("127.0.0.1", str(host))
 
-        def cluster(*arguments: object) -> object:
+        def cluster(*arguments: Any) -> object:
             reply = original(*arguments)
             reply.body["members"][0]["rest_address"] = advertised
             return reply

@@ -136,7 +136,8 @@ class ManifestClient(SyncManifestClient):
         It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
         registry rejects the registration, the error is logged at once, and raised at the end of the block.
         """
-        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._own.name, self._read_status)
+        given = {"keep_trying": True, **options}
+        service = Definition(name, version, given, self._addresses, self._own.name, self._read_status)
         return port_block(self.registered_async, service, port)
 
     def _read_status(self) -> Any:
