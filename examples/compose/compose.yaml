@@ -34,6 +34,8 @@ services:
     <<: *manifest
     environment:
       MANIFEST_HOST: 127.0.0.1
+      # The containers call the agent without a token.
+      MANIFEST_SECURE: "false"
       # The agent takes port 8500.
       MANIFEST_REST_PORT: 7500
     volumes: ["member:/var/lib/manifest"]

@@ -1,6 +1,9 @@
 import type { Logger } from 'pino';
 import type { CaSource } from '../client/calls/member.ts';
+import { parseAddress } from '../consensus/transport/address.ts';
+import { isLoopback } from '../shared/base/loopback.ts';
 import { limitYoungGeneration } from '../shared/base/runtime/process-heap.ts';
+import { askingMembers } from './api/access/remote-callers.ts';
 import { connectionLimit } from './api/admission/connection-limit.ts';
 import type { ApiOptions } from './api/api-options.ts';
 import { oneAddressOf } from './api/http/one-address.ts';
@@ -49,6 +52,7 @@ export async function serveGateway(
   const metrics = new PrometheusMetrics();
   metrics.watchServices(client);
   metrics.watchMember(() => certificateGauges(tls?.chain()));
+  const exposesLocalMember = !isLoopback(host) && endpoints.some((each) => isLoopback(parseAddress(each).host));
   const api: ApiOptions = {
     registry: client,
     cluster: client,
@@ -58,6 +62,7 @@ export async function serveGateway(
     // The gateway checks no tokens. It forwards them, and the members check them.
     authToken: null,
     passTokenOn: true,
+    admitAnonymous: exposesLocalMember ? askingMembers((options) => client.whoAmI(options)) : undefined,
     tls,
     allowedHosts: [host.toLowerCase(), ...allowedHosts],
     logger,

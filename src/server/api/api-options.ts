@@ -11,6 +11,7 @@ import type { MemberRole } from '../../shared/model/member-role.ts';
 import type { CallOptions, ClusterService, ServedRegistry } from '../../shared/model/service.ts';
 import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import type { Identity, WorkloadIssuers } from './access/identity.ts';
+import type { AnonymousAdmission } from './access/remote-callers.ts';
 import type { Budget } from './admission/budget.ts';
 import type { ClientTls } from './admission/tls-entrance.ts';
 import type { ApiMetrics } from './metrics/api-metrics.ts';
@@ -27,6 +28,8 @@ export interface ApiOptions {
   readonly authToken: string | readonly string[] | null;
   /** The right of callers without a token. The default is `write`, or `read` if there is an `authToken`. */
   readonly anonymous?: AnonymousRight | undefined;
+  /** Without this function, the right `anonymous` applies wherever a caller is. */
+  readonly admitAnonymous?: AnonymousAdmission | undefined;
   /** Manages the named tokens. A gateway has no such service. */
   readonly tokens?: TokenService | undefined;
   /** Manages the invitations for hosts. A gateway has no such service. */

@@ -104,12 +104,12 @@ export class CallAuthorization implements Permissions {
       (operation === operations.status || operation === operations.whoAmI) &&
       this.#arrival.header('authorization') === undefined;
     try {
-      const identity = services.access.identify(operation.right, this.#arrival);
+      const identity = this.#identify(operation);
       if (identity instanceof Promise) this.#awaitIdentity(operation, identity, target);
       else this.#identified(operation, identity);
     } catch (error) {
       if (services.tokens && this.#isUnconfirmed(error)) {
-        const current = services.tokens.catchUp().then(() => services.access.identify(operation.right, this.#arrival));
+        const current = services.tokens.catchUp().then(() => this.#identify(operation));
         this.#awaitIdentity(operation, current, target);
         return;
       }
@@ -118,6 +118,15 @@ export class CallAuthorization implements Permissions {
       this.#operation = null;
       throw rejection;
     }
+  }
+
+  #identify({ right }: Operation): Eventually<Identity> {
+    const { access, admitAnonymous } = this.#pipeline.services;
+    const identity = access.identify(right, this.#arrival);
+    if (!admitAnonymous || right === 'none') return identity;
+    return andThen(identity, (found) =>
+      found.kind === 'anonymous' ? andThen(admitAnonymous(this.#arrival), () => found) : found,
+    );
   }
 
   /** @param identity is read after this member has caught up, if it belongs to a stored token */
