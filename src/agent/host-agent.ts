@@ -180,9 +180,10 @@ export class HostAgent {
   async #serve(received: HostRequest): Promise<Reply> {
     await this.#starting;
     const { default: ofPrograms, agent: ofAgent } = this.#config.tokens;
-    // An agent without a token has no rights to lend, so it treats all callers alike.
-    const isRemote = !received.isLocal && Boolean(this.#options.token?.() || ofPrograms || ofAgent);
-    const request = isRemote ? { ...received, token: received.token ?? '' } : received;
+    // An agent without a token has no rights to lend, so it leaves the decision about remote callers to the members.
+    const isRemote = !received.isLocal;
+    const hasToken = Boolean(this.#options.token?.() || ofPrograms || ofAgent);
+    const request = isRemote && hasToken ? { ...received, token: received.token ?? '' } : received;
     const { method, kind, token, body, headers, signal } = request;
     if (kind.path.startsWith('/v1/agent/')) {
       const accept = headers.accept?.toString();

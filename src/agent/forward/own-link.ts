@@ -1,3 +1,4 @@
+import { agentNamePrefix, remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
 import { type MemberLink, NoMemberError } from '../member-link.ts';
 import type { Failover } from './failover.ts';
 import { bearer } from './member-connection.ts';
@@ -17,7 +18,7 @@ const ownHeaders = { 'user-agent': 'chora-manifest-agent' } as const;
 /** @param agentToken returns the token for requests that have none */
 export function ownLink(failover: Failover, agentToken: () => string | undefined): MemberLink {
   return {
-    async call({ method, path, token, body, isUrgent = false, isRecovery, signal }) {
+    async call({ method, path, token, body, isUrgent = false, isRecovery, isForRemoteCaller, signal }) {
       const json = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
       const reply = await failover.send({
         lane: isUrgent ? 'heartbeat' : isRecovery ? 'recovery' : 'own',
@@ -26,6 +27,7 @@ export function ownLink(failover: Failover, agentToken: () => string | undefined
           target: path,
           headers: {
             ...ownHeaders,
+            ...(isForRemoteCaller && { via: `1.1 ${agentNamePrefix}own ${remoteCallerMark}` }),
             ...bearer(token ?? agentToken()),
             ...(json && { 'content-type': 'application/json' }),
           },

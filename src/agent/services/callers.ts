@@ -42,6 +42,7 @@ function mayRead(record: IdentityRecord, service: OwnedService | null, node: str
 export class Callers {
   readonly #members: MemberCalls;
   readonly #facilities: Facilities;
+  readonly #areRemote: boolean;
   /** Refusals have their own map, so that a program with ever new wrong tokens cannot push out the valid tokens. */
   readonly #valid = new RecentMap<string | undefined, Known>(maxRemembered);
   readonly #refused = new RecentMap<string | undefined, Known>(
@@ -50,7 +51,8 @@ export class Callers {
   );
   readonly #lookups = new Map<string | undefined, Promise<void>>();
 
-  constructor(members: MemberCalls, facilities: Facilities) {
+  constructor(members: MemberCalls, facilities: Facilities, areRemote = false) {
+    this.#areRemote = areRemote;
     this.#members = members;
     this.#facilities = facilities;
   }
@@ -140,7 +142,13 @@ export class Callers {
     };
     try {
       const ask = (signal: AbortSignal) =>
-        this.#members.send<IdentityRecord>({ method: 'GET', path: '/v1/whoami', token, signal });
+        this.#members.send<IdentityRecord>({
+          method: 'GET',
+          path: '/v1/whoami',
+          token,
+          isForRemoteCaller: this.#areRemote,
+          signal,
+        });
       remember(await this.#members.forCaller(ask), identityMs);
     } catch (error) {
       if (error instanceof RefusalError && [401, 403].includes(error.status)) remember(error, refusalMs);

@@ -20,11 +20,13 @@ interface HostState {
  */
 export class HostAccess {
   readonly callers: Callers;
+  readonly #remoteCallers: Callers;
   readonly #parts: HostParts;
   readonly #host: HostState;
 
   constructor(parts: HostParts, host: HostState) {
     this.callers = new Callers(parts.members, parts.facilities);
+    this.#remoteCallers = new Callers(parts.members, parts.facilities, true);
     this.#parts = parts;
     this.#host = host;
   }
@@ -38,13 +40,16 @@ export class HostAccess {
   }
 
   /**
-   * While no member responds, the agent accepts a new service with any token, and runs its checks. Only a local caller
-   * gets that trust.
-   * @throws RefusalError unless the caller owns a service here, or a member has confirmed that it may write
+   * Checks a caller on another machine. While no member responds, the agent accepts a new service with any token, and runs
+   * its checks. An agent with a token gives that trust only to local callers.
+   * @throws RefusalError unless the caller owns a service here, or the members admit its request
    */
-  async requireWriter(caller: string | undefined): Promise<void> {
+  async admitRemote(caller: string | undefined, isWrite: boolean): Promise<void> {
     const keys = [nodeSlot, ...this.#host.inventory.record.services.map(({ id }) => id)];
-    if (!caller || !keys.some((key) => this.isOwner(caller, key))) await this.callers.requireWriter(caller);
+    if (caller && keys.some((key) => this.isOwner(caller, key))) return;
+    const hasToken = Boolean(this.#tokens.default || this.#tokens.agent);
+    if (isWrite && hasToken) await this.#remoteCallers.requireWriter(caller);
+    else await this.#remoteCallers.readableBy(caller, this.#host.node.name);
   }
 
   /** Why the members refuse the token that DNS queries and requests without a token get, if they do. */

@@ -135,7 +135,7 @@ export class HostServices {
       const rest = decoded(path.slice(endpoint.path.length + 1));
       if (endpoint.rest && rest === '') throw invalid(`Missing ${endpoint.rest}. Add it to the path.`);
       const token = storable(request.token);
-      if (request.isRemote && endpoint.method === 'PUT') await this.#host.access.requireWriter(token);
+      if (request.isRemote) await this.#host.access.admitRemote(token, endpoint.method === 'PUT');
       return await endpoint.serve({ ...request, token }, rest);
     } catch (error) {
       return errorResponse(await withoutHiddenServices(error, this.#host, request.token));
