@@ -1,6 +1,7 @@
 /** The follower keeps the services of a host equal to its containers. It subscribes to the events first, and then lists. */
 
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { inParallel } from '../../shared/base/in-parallel.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { Probe } from '../services/check-runner.ts';
 import type { HostParts } from '../services/host.ts';
@@ -164,6 +165,7 @@ export class EngineFollower {
     // The names of all containers must be known before any dependency is translated.
     await inParallel(
       listed.filter(({ Id }) => !this.#followed.has(Id)),
+      parallelInspections,
       async ({ Id, Names, Labels = null }) => {
         const source = this.#readsVariables
           ? await this.#inspect(Id).catch(() => null)
@@ -181,7 +183,7 @@ export class EngineFollower {
     const changed = [...running.keys()].filter((id) => this.#inspectedAs.get(id) !== running.get(id));
     // Those that have ended come first, because they still get traffic.
     const ended = this.#services.containerIds.filter((id) => !running.has(id));
-    await inParallel([...ended, ...changed], (id) => {
+    await inParallel([...ended, ...changed], parallelInspections, (id) => {
       this.#inspectedAs.set(id, running.get(id) ?? '');
       return this.#look(id);
     });
@@ -247,12 +249,4 @@ export class EngineFollower {
     if (request.signal.aborted) throw new Error(`The engine has not responded within ${patienceMs / 1_000} s.`);
     return response;
   }
-}
-
-async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
-  const remaining = items.values();
-  const worker = async () => {
-    for (const item of remaining) await work(item);
-  };
-  await Promise.all(Array.from({ length: parallelInspections }, worker));
 }

@@ -6,12 +6,14 @@
 
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
+import { inParallel } from '../../shared/base/in-parallel.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
 import { ownedBySource } from '../../shared/model/sources/source-errors.ts';
 import { takenIdError, takesForeignId } from '../../shared/model/taken-ids.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { emptyVariableWarning } from '../options/command-environment.ts';
+import { parallelRequests } from '../terminal/bulk-work.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
 import { leftBehindWarning, moveWarning, replacementRefusal, replacementWarning, twinRefusal } from './default-ids.ts';
@@ -40,6 +42,12 @@ export interface Step {
   readonly hasHiddenParts: boolean;
   /** A mistake in the entry that the response to `write` does not report. */
   readonly warning?: string | null;
+  /** Whether the step ends the command, so that no other step may begin. */
+  readonly isRefusal?: true;
+  /** The services whose earlier steps must be written first. */
+  readonly follows?: readonly string[];
+  /** Steps that name the same thing here are written in their order. */
+  readonly shares?: readonly string[];
   predict(): StepOutcome;
   write(): Promise<StepOutcome>;
 }
@@ -72,6 +80,8 @@ export async function nativeSteps(
       id,
       hasHiddenParts: hasHiddenParts(entry),
       warning: printable(warnings.filter(Boolean).join(' ')),
+      // The registry can require the dependencies, and allows a drain only while enough instances are up.
+      follows: [...(metadata.dependencies ?? []), ...(!before && maintenanceFor(entry) ? [name] : [])],
       predict() {
         if (!before) return { result: 'created' };
         if (before.source !== undefined) throw ownedBySource(before, before.source);
@@ -162,7 +172,7 @@ function refusingStep(refusals: readonly string[]): Step {
     const lines = ['the files would destroy what they do not mention, so nothing was applied:', ...refusals];
     throw usageError(lines.join('\n  '));
   };
-  return { name: '', id: '', hasHiddenParts: false, predict: refuse, write: refuse };
+  return { name: '', id: '', hasHiddenParts: false, isRefusal: true, predict: refuse, write: refuse };
 }
 
 /** The instances of these services, by `NAME/ID`. */
@@ -170,11 +180,8 @@ export async function listedInstances(
   client: ManifestClient,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, InstanceRecord>> {
-  const listed = new Map<string, InstanceRecord>();
-  for (const name of new Set(names)) {
-    for (const record of await client.getInstances(name)) listed.set(keyOf(record), record);
-  }
-  return listed;
+  const lists = await inParallel([...new Set(names)], parallelRequests, (name) => client.getInstances(name));
+  return new Map(lists.flat().map((record) => [keyOf(record), record]));
 }
 
 /** The outcome of a dry run for an instance that exists. */

@@ -3,11 +3,13 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { FileDifference } from '../../apply/changed-fields.ts';
 import { readInputFiles } from '../../apply/input-files.ts';
 import { entriesIn } from '../../apply/services-file.ts';
+import { StepOrder } from '../../apply/step-order.ts';
 import { nativeSteps, type Step, type StepOutcome } from '../../apply/steps.ts';
 import { consulApiOfMembers } from '../../consul/connect.ts';
 import { filesOfConsul, servicesInConsulFiles } from '../../consul/service-files.ts';
 import { consulSteps } from '../../consul/service-steps.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor, membersIn } from '../../options/connection-options.ts';
+import { inBulk, parallelRequests } from '../../terminal/bulk-work.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -104,26 +106,35 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
   const outcomes: NamedOutcome[] = [];
   const errors: CommandError[] = [];
   let isUncertain = false;
-  try {
-    for (const step of steps) {
-      const { name, id } = step;
-      const key = printable(`${name}/${id}`);
-      if (step.warning) io.writeError(`warning: ${key}: ${step.warning}\n`);
-      let outcome: StepOutcome;
-      try {
-        outcome = flags.dryRun ? step.predict() : await step.write();
-      } catch (error) {
+  const order = new StepOrder();
+  const run = (step: Step): Promise<StepOutcome | CommandError> =>
+    order
+      .run(step, async () => (flags.dryRun ? step.predict() : step.write()))
+      .catch((error: unknown) => {
         if (!(error instanceof RegistryError && rejections.has(error.code))) throw error;
-        const failure = commandErrorOf(error, flags.url, false);
-        errors.push(failure);
-        io.writeError(`error: ${key}: ${printable(failure.message)}\n`);
-        outcome = { result: 'rejected', error: failure.message };
-      }
-      const named = { name, id, ...outcome };
-      outcomes.push(named);
-      isUncertain ||= flags.dryRun === true && outcome.result === 'unchanged' && step.hasHiddenParts;
-      if (flags.output === 'table') io.write(linesOf(named, flags));
+        return commandErrorOf(error, flags.url, false);
+      });
+  const report = (result: StepOutcome | CommandError, { name, id, warning, hasHiddenParts }: Step) => {
+    const key = printable(`${name}/${id}`);
+    if (warning) io.writeError(`warning: ${key}: ${warning}\n`);
+    if (result instanceof CommandError) {
+      errors.push(result);
+      io.writeError(`error: ${key}: ${printable(result.message)}\n`);
     }
+    const outcome: StepOutcome =
+      result instanceof CommandError ? { result: 'rejected', error: result.message } : result;
+    const named = { name, id, ...outcome };
+    outcomes.push(named);
+    isUncertain ||= flags.dryRun === true && outcome.result === 'unchanged' && hasHiddenParts;
+    if (flags.output === 'table') io.write(linesOf(named, flags));
+  };
+  try {
+    await inBulk(steps[0]?.isRefusal ? steps.slice(0, 1) : steps, io, {
+      unit: 'entries',
+      limit: parallelRequests,
+      run,
+      report,
+    });
   } finally {
     // A script must learn what was written, even if the registry fails halfway.
     io.write((await renderData(outcomes, flags.output)) ?? '');
