@@ -10,6 +10,7 @@ import { idWithHash } from '../ids.ts';
 import { interfacesOf, mainInterfaceMetadata, portLabelProblem } from './exported-ports.ts';
 import { compareText, labelProblem, shortHash } from './names.ts';
 import { type EndpointSlice, keyOf, labels, manager, type Port, type Service, type SliceEndpoint } from './objects.ts';
+import { noVersion, PodVersions } from './pod-versions.ts';
 
 export interface ExportedService {
   readonly service: Service;
@@ -27,6 +28,8 @@ interface Target extends Health {
   readonly host: string;
   readonly ports: readonly Port[];
   readonly zone?: string | undefined;
+  /** Only a pod has this field. */
+  readonly pod?: { readonly uid?: string | undefined } | undefined;
 }
 
 /**
@@ -37,8 +40,9 @@ export function exportedInstances(
   source: string,
   name: string,
   exported: readonly ExportedService[],
+  versions: PodVersions = new PodVersions(),
 ): { instances: SourceInstance[]; skipped: Omissions | undefined; problems: string[] } {
-  const collector = new InstanceCollector(source, name);
+  const collector = new InstanceCollector(source, name, versions);
   // Older Services come first, so that a new Service never changes the id of an existing instance.
   const order = ({ service }: ExportedService) => `${service.metadata.creationTimestamp} ${keyOf(service)}`;
   for (const each of exported.toSorted((a, b) => compareText(order(a), order(b)))) collector.addService(each);
@@ -51,11 +55,16 @@ class InstanceCollector {
   skipped: Omissions | undefined;
   readonly #source: string;
   readonly #name: string;
+  readonly #versions: PodVersions;
   /** The key is the namespace and the name of a target, so a pod that several Services select is one instance. */
-  readonly #targets = new Map<string, { instance: SourceInstance; readonly main: string | undefined }>();
+  readonly #targets = new Map<
+    string,
+    { instance: SourceInstance; readonly main: string | undefined; readonly service: Service }
+  >();
   readonly #ids = new Set<string>();
 
-  constructor(source: string, name: string) {
+  constructor(source: string, name: string, versions: PodVersions) {
+    this.#versions = versions;
     this.#source = source;
     this.#name = name;
   }
@@ -87,20 +96,21 @@ class InstanceCollector {
       return;
     }
     const { namespace, labels: given = {} } = service.metadata;
-    const key = `${namespace}/${target.name}`;
+    const name = this.#nameOf(target, service, interfaces);
+    const key = `${namespace}/${name}`;
     const known = this.#targets.get(key);
     if (known) {
       known.instance = { ...known.instance, interfaces: { ...interfaces, ...known.instance.interfaces } };
       return;
     }
-    const id = idOf(this.#source, namespace, target.name, this.#ids);
+    const id = idOf(this.#source, namespace, name, this.#ids);
     this.#ids.add(id);
     // The registry validates the environment, and its refusal names the allowed values.
     const environment = longName(given[labels.environment]) as Environment | undefined;
     const instance: SourceInstance = {
       name: this.#name,
       id,
-      version,
+      version: target.pod ? this.#versions.versionOf({ id, host: target.host, ...target.pod }, version) : version,
       interfaces,
       metadata: {
         kubernetes_namespace: namespace,
@@ -112,7 +122,18 @@ class InstanceCollector {
       status: target.isServing ? 'up' : 'unhealthy',
       draining: target.isTerminating,
     };
-    this.#targets.set(key, { instance, main });
+    this.#targets.set(key, { instance, main, service });
+  }
+
+  /**
+   * An endpoint is an address and a port. So a target gets a name with its ports if an earlier target of its name has
+   * another port for the same interface. Only a pod that several Services select stays one instance.
+   */
+  #nameOf(target: Target, service: Service, interfaces: Readonly<Record<string, string>>): string {
+    const known = this.#targets.get(`${service.metadata.namespace}/${target.name}`);
+    if (!known || (target.pod && known.service !== service)) return target.name;
+    const differs = ([type, address]: [string, string]) => (known.instance.interfaces[type] ?? address) !== address;
+    return Object.entries(interfaces).some(differs) ? `${target.name}-${numbersOf(target.ports)}` : target.name;
   }
 
   #skip(count: number, problem: string): void {
@@ -152,7 +173,7 @@ function missingSlices(service: Service, slices: readonly EndpointSlice[]): stri
 
 function versionOf({ metadata }: Service): string {
   const label = metadata.labels?.[labels.version] ?? '';
-  return /^\d/.test(label) && semver.parse(label) !== null ? label : '0.0.0';
+  return /^\d/.test(label) && semver.parse(label) !== null ? label : noVersion;
 }
 
 /**
@@ -166,6 +187,13 @@ function idOf(source: string, namespace: string, name: string, taken: ReadonlySe
   return idWithHash(allowed, shortHash(namespace, name));
 }
 
+function numbersOf(ports: readonly Port[]): string {
+  return ports
+    .map(({ port = 0 }) => port)
+    .sort((a, b) => a - b)
+    .join('-');
+}
+
 /** A lower rank is a better state. */
 const rankOf = ({ isServing, isTerminating }: Health): number => (isServing ? 0 : 2) + Number(isTerminating);
 
@@ -177,23 +205,29 @@ function healthOf({ conditions }: SliceEndpoint): Health {
 }
 
 /**
- * Joins the slices by pod. With dual stack, a pod is in two slices, and the address of the Service's first family is
+ * Joins the slices by pod and ports. With dual stack, a pod is in two slices, and the address of the Service's first family is
  * used. While a pod moves between slices of one family, its better state is used.
  */
 function podsOf(service: Service, slices: readonly EndpointSlice[]): Target[] {
   const family = service.spec.ipFamilies?.[0] ?? 'IPv4';
   const order = (slice: EndpointSlice) => `${Number(slice.addressType !== family)}${slice.metadata.name}`;
-  const pods = new Map<string, Target & { readonly addressType: string }>();
+  const pods = new Map<string, Target>();
+  const families = new Map<string, string>();
   for (const slice of slices.toSorted((a, b) => compareText(order(a), order(b)))) {
     if (slice.metadata.labels?.[labels.managedBy] === manager) continue;
     const { addressType } = slice;
+    const ports = slice.ports ?? [];
+    const numbers = numbersOf(ports);
     for (const endpoint of slice.endpoints ?? []) {
       const [host] = endpoint.addresses;
       if (host === undefined) continue;
       const name = endpoint.targetRef?.name ?? host;
-      const pod = { name, host, addressType, ports: slice.ports ?? [], zone: endpoint.zone, ...healthOf(endpoint) };
-      const known = pods.get(name);
-      if (!known || (known.addressType === addressType && rankOf(pod) < rankOf(known))) pods.set(name, pod);
+      if ((families.get(name) ?? addressType) !== addressType) continue;
+      families.set(name, addressType);
+      const pod = endpoint.targetRef && { uid: endpoint.targetRef.uid };
+      const target = { name, host, pod, ports, zone: endpoint.zone, ...healthOf(endpoint) };
+      const known = pods.get(`${name} ${numbers}`);
+      if (!known || rankOf(target) < rankOf(known)) pods.set(`${name} ${numbers}`, target);
     }
   }
   return [...pods.values()];

@@ -7,6 +7,7 @@ import { type SyncLog, SyncProblems } from '../problems.ts';
 import { exportedInstances } from './exported-instances.ts';
 import { LostNamespaces } from './lost-namespaces.ts';
 import { type EndpointSlice, keyOf, labels, manager, type Service, serviceKeyOf } from './objects.ts';
+import { PodVersions } from './pod-versions.ts';
 import type { WatchedLists, WatchedNamespace } from './watched-lists.ts';
 
 const retryMs = 2_000;
@@ -42,8 +43,9 @@ export class Exporter {
   readonly #changedNames = new Set<string>();
   /** This controller is aborted when each namespace is current or lost for the first time. */
   readonly #settled = new AbortController();
-  /** The source had these instances at the start. They are read only if a namespace was lost by then. */
+  /** The source had these instances at the start. */
   readonly #earlier = new Map<string, InstanceRecord[]>();
+  readonly #versions = new Map<string, PodVersions>();
   #phase: 'starting' | 'ready' | 'reported' | 'stopped' = 'starting';
   #isScheduled = false;
 
@@ -79,11 +81,14 @@ export class Exporter {
     await Promise.all([this.#start(signal), ...this.#namespaces.map((namespace) => namespace.run(signal))]);
   }
 
-  /** The first report removes all instances that it lacks, so it must have those of the lost namespaces. */
+  /**
+   * The first report removes all instances that it lacks, so it must have those of the lost namespaces. It must also keep
+   * the versions of the pods.
+   */
   async #start(signal: AbortSignal): Promise<void> {
     const { lists, readSource } = this.#options;
     await new Promise((resolve) => this.#settled.signal.addEventListener('abort', resolve));
-    while (!signal.aborted && this.#namespaces.some(({ hasBeenCurrent }) => !hasBeenCurrent)) {
+    while (!signal.aborted) {
       try {
         for (const record of await readSource(signal)) {
           if (!this.#earlier.get(record.name)?.push(record)) this.#earlier.set(record.name, [record]);
@@ -91,7 +96,11 @@ export class Exporter {
         break;
       } catch (error) {
         if (signal.aborted) return;
-        if (error instanceof RegistryError && !error.retryable) throw error;
+        if (error instanceof RegistryError && !error.retryable) {
+          // A token that cannot read the source may still write it.
+          if (this.#namespaces.every(({ hasBeenCurrent }) => hasBeenCurrent)) break;
+          throw error;
+        }
         this.#problems.set('the source', [`cannot read the source, and will try again: ${errorText(error)}`]);
         await sleep(lists.facilities, retryMs, signal);
       }
@@ -140,9 +149,13 @@ export class Exporter {
       .get(name)
       .filter(({ metadata }) => !unread.has(metadata.namespace))
       .map((service) => ({ service, slices: this.#slices.get(keyOf(service)) }));
-    const { instances, skipped, problems } = exportedInstances(this.#options.source, name, exported);
+    const versions = this.#versions.get(name) ?? new PodVersions(this.#earlier.get(name));
+    const { instances, skipped, problems } = exportedInstances(this.#options.source, name, exported, versions);
     // If an id occurs twice, the later instance replaces the earlier one.
     const all = [...this.#lost.unread(this.#earlier.get(name) ?? []), ...instances];
+    versions.keepOnly(new Set(all.map(({ id }) => id)), this.#options.lists.facilities.monotonicMs());
+    if (exported.length > 0) this.#versions.set(name, versions);
+    else this.#versions.delete(name);
     return { instances: this.#lost.aged(all), skipped, problems };
   }
 }

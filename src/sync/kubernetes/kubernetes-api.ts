@@ -4,6 +4,7 @@ import { text } from 'node:stream/consumers';
 import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { datesAdvice, trusting } from '../../shared/base/trust.ts';
+import { agentFor } from '../http-agents.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
 import type { ClusterAccess, KubeCredentials } from './kubeconfig.ts';
@@ -62,7 +63,7 @@ export class KubernetesApi implements Disposable {
   constructor(access: ClusterAccess, facilities: Facilities = systemFacilities) {
     this.#access = access;
     this.#protocol = access.server.startsWith('https:') ? https : http;
-    this.#agent = new this.#protocol.Agent({ keepAlive: true });
+    this.#agent = agentFor(access.server);
     this.#plugin = access.plugin && new CredentialPlugin(access.plugin, access.description, facilities);
   }
 

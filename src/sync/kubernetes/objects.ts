@@ -60,7 +60,7 @@ export interface Service extends KubernetesObject {
 export interface SliceEndpoint {
   readonly addresses: readonly string[];
   readonly conditions?: { readonly ready?: boolean; readonly serving?: boolean; readonly terminating?: boolean };
-  readonly targetRef?: { readonly name?: string };
+  readonly targetRef?: { readonly name?: string; readonly uid?: string };
   readonly zone?: string;
 }
 
