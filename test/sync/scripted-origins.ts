@@ -53,7 +53,7 @@ class ScriptedConsul extends ConsulApi implements ScriptedSystem {
   }
 
   origin(): Origin {
-    return new ConsulFollower(this, { source: 'a', allowEmpty: false });
+    return new ConsulFollower(this, { source: 'a', allowEmpty: false, readCopies: async () => [] });
   }
 
   put(id: string, isUp: boolean, name = 'web'): void {

@@ -186,6 +186,10 @@ function consulBodyOf(path: string, { life, node, random }: Topic): unknown {
       instances: [{ name: life.name, id: life.id, lease_id: 1, results: [] }],
     },
     '/catalog/register': { Node, Address: '10.9.0.2', Service: { ...Service, Service: 'web' } },
+    '/catalog/import': {
+      instances: [{ node: host, service: { ...Service, Name: 'web' }, maintenance: null, is_node_down: false }],
+      dry_run: false,
+    },
     '/catalog/deregister': { Node, ...(random.chance(0.5) && { ServiceID: life.id }) },
     '/txn': [{ KV: { Verb: 'get', Key: 'a' } }],
   }[path];

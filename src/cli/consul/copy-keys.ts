@@ -1,14 +1,21 @@
 /**
- * This file copies the keys of a Consul. It uses transactions on both sides, because a URL cannot carry every key, such
- * as `a/../b`. No message contains a value.
+ * This file copies the keys of a Consul. Each key is written together with a record of its content, so that a repetition
+ * can skip the keys that have been changed or deleted in Manifest. No message contains a value.
  */
 
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
+import { batchesOf } from '../../shared/base/batches.ts';
+import { importRecordPrefix } from '../../shared/model/keys/import-records.ts';
 import { type KeyRights, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
-import { maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
-import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
+import { maxKeyBytes, maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
+import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
+import { isFiltered } from '../../sync/consul/consul-reads.ts';
 import { OriginError } from '../../sync/origin-error.ts';
+import { inBulk } from '../terminal/bulk-work.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, type ExitCode, exitCodes, originExitCodes } from '../terminal/exit-codes.ts';
+import { type Entry, fetchEntries, type KeyWrite, writeEntries } from './key-transactions.ts';
 import { namesText } from './leftovers.ts';
 
 export interface KeysReport {
@@ -22,29 +29,43 @@ export interface KeysReport {
 /** A write has at most this many characters of values, unless it has only one key. */
 const charactersPerWrite = 256 * 1024;
 
+const parallelBatches = 2;
+const maxShownNewer = 100;
+
 const effect = 'A program that reads a missing key gets 404, and can start without its configuration.';
 
 const identity = z.object({ kind: z.string(), admin: z.boolean(), write_keys: z.array(z.string()).optional() });
 
-/** `Value` stays in base64, and `Flags` stays in digits. The schema drops the session of a locked key. */
-const entry = z.object({ Key: z.string(), Value: z.string().nullable(), Flags: z.string().regex(/^\d+$/) });
-type Entry = z.output<typeof entry>;
+export interface KeysSettings {
+  /** Whether the keys of Consul also replace those that have been changed or deleted in Manifest. */
+  readonly overwrites: boolean;
+  readonly io: CommandIo;
+}
 
-const results = z.object({ Results: z.array(z.object({ KV: entry })).nullable() });
-const failures = z.object({ Errors: z.array(z.object({ OpIndex: z.int() })) });
+/** The writes for one key, which succeed or fail together. */
+interface Copy {
+  readonly key: string;
+  readonly writes: readonly KeyWrite[];
+}
 
 /** @param manifest `null` for a dry run, which reads no value */
-export async function copyKeys(consul: ConsulApi, manifest: ConsulApi | null): Promise<KeysReport> {
+export async function copyKeys(
+  consul: ConsulApi,
+  manifest: ConsulApi | null,
+  settings: KeysSettings,
+): Promise<KeysReport> {
   const report: KeysReport = { copied: [], warnings: [] };
   const names = await namesIn(consul, report);
   if (names.length === 0) return manifest ? report : { copied: [], warnings: report.warnings };
   if (!manifest) {
-    const warning = 'A dry run does not find out whether your token of Manifest may write the keys.';
+    const warning =
+      'A dry run does not find out whether your token of Manifest may write the keys, and which keys are newer in Manifest.';
     return { copied: names, warnings: [...report.warnings, warning] };
   }
   try {
-    await copy(await writableOf(names, manifest, report), consul, manifest, report);
+    await copy(await writableOf(names, manifest, report), consul, manifest, settings, report);
   } catch (error) {
+    if (error instanceof CommandError) return { ...report, failure: error };
     if (!(error instanceof OriginError)) throw error;
     const message = `the import stopped after ${report.copied.length} of ${names.length} keys: ${error.message}`;
     report.failure = failureOf(message, originExitCodes[error.failure]);
@@ -73,7 +94,7 @@ function leaveOut(
 async function namesIn(consul: ConsulApi, report: KeysReport): Promise<string[]> {
   const response = await consul.attempt({ method: 'GET', path: '/v1/kv/?keys' });
   const fix = 'Set CONSUL_HTTP_TOKEN to a token that may list and read keys.';
-  if (response.headers?.get('x-consul-results-filtered-by-acls') === 'true') {
+  if (isFiltered(response)) {
     noteIncomplete(report, `Consul hides some of its keys. ${fix} ${effect}`, exitCodes.unauthorized);
   }
   const names = response.status === 404 ? [] : readBody(response, z.array(z.string()));
@@ -97,76 +118,89 @@ async function writableOf(names: string[], manifest: ConsulApi, report: KeysRepo
   return names.filter((name) => mayWriteKey(rights, name));
 }
 
-async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, report: KeysReport): Promise<void> {
-  const unread: string[] = [];
-  const write = async (entries: readonly Entry[]): Promise<void> => {
-    const response = await manifest.call({ method: 'PUT', path: '/v1/txn', body: transactionOf(entries) });
-    const keys = entries.map(({ Key }) => Key);
-    if (response.status === 200) return void report.copied.push(...keys);
+async function copy(
+  names: string[],
+  consul: ConsulApi,
+  manifest: ConsulApi,
+  { overwrites, io }: KeysSettings,
+  report: KeysReport,
+): Promise<void> {
+  const [unread, newer]: [string[], string[]] = [[], []];
+  const write = async (copies: readonly Copy[]): Promise<void> => {
+    const writes = copies.flatMap((each) => each.writes);
+    const response = writes.length > 0 ? await writeEntries(manifest, writes) : undefined;
+    const keys = copies.map(({ key }) => key);
+    if (!response || response.status === 200) return void report.copied.push(...keys);
     // One invalid key fails its whole transaction, so the keys are sent again one by one.
-    if (entries.length > 1) for (const each of entries) await write([each]);
+    if (copies.length > 1) for (const each of copies) await write([each]);
+    else if (response.status === 409 && response.text.includes('index is stale')) newer.push(...keys);
     else {
-      leaveOut(
-        report,
-        keys,
-        `Manifest responded with status ${response.status}: ${response.text.trim().slice(0, 300)}`,
-      );
+      const why = `Manifest responded with status ${response.status}: ${response.text.trim().slice(0, 300)}`;
+      leaveOut(report, keys, why);
     }
   };
-  for (let start = 0; start < names.length; start += maxOperationsOfOlderReleases) {
-    const wanted = names.slice(start, start + maxOperationsOfOlderReleases);
-    const entries = await fetchEntries(consul, wanted);
+  const run = async (wanted: readonly string[]) => {
+    const entries = await fetchEntries(consul, wanted, 'get');
     unread.push(...wanted.filter((name) => !entries.some(({ Key }) => Key === name)));
-    for (const part of partsOf(entries)) await write(part);
+    // The write reports a name that is too long, which would fail this whole read.
+    const valid = entries.flatMap(({ Key }) => (Buffer.byteLength(Key) > maxKeyBytes ? [] : [Key, recordKeyOf(Key)]));
+    const listed = new Map((await fetchEntries(manifest, valid, 'get-or-empty')).map((each) => [each.Key, each]));
+    const copies = entries.flatMap((each) => {
+      const writes = writesFor(each, listed, overwrites);
+      if (!writes) newer.push(each.Key);
+      return writes ? { key: each.Key, writes } : [];
+    });
+    const sizeOf = ({ writes }: Copy) =>
+      writes.reduce((sum, { Key, Value }) => sum + Key.length + (Value?.length ?? 0), 0);
+    for (const part of batchesOf(copies, { maxItems: copies.length, maxSize: charactersPerWrite, sizeOf }))
+      await write(part);
+  };
+  const batches = batchesOf(names, { maxItems: maxOperationsOfOlderReleases, maxSize: names.length, sizeOf: () => 1 });
+  try {
+    await inBulk(batches, io, { unit: 'keys', limit: parallelBatches, sizeOf: ({ length }) => length, run });
+  } finally {
+    report.copied.sort();
+    const fix = "To replace them with Consul's keys, add --overwrite-keys.";
+    if (newer.length > 0)
+      report.warnings.push(
+        `Skipped keys ${namesText(newer.sort(), maxShownNewer)}. They were changed or deleted in Manifest. ${fix}`,
+      );
   }
   if (unread.length === 0) return;
   // A key that was deleted during the import, such as that of a lock, is not left behind.
   const remaining = new Set(await namesIn(consul, report));
-  const forbidden = unread.filter((name) => remaining.has(name));
+  const forbidden = unread.filter((name) => remaining.has(name)).sort();
   leaveOut(report, forbidden, 'CONSUL_HTTP_TOKEN may not read them.', exitCodes.unauthorized);
 }
 
-/** Returns the entries that still exist, and that the token may read. */
-async function fetchEntries(consul: ConsulApi, names: readonly string[]): Promise<Entry[]> {
-  if (names.length === 0) return [];
-  const body = names.map((Key) => ({ KV: { Verb: 'get', Key } }));
-  const response = await consul.send({ method: 'PUT', path: '/v1/txn', body });
-  if (response.status === 403) return [];
-  consul.throwIfUnusable(response);
-  const found = readBody(withFlagsAsText(response), results);
-  if (found) return found.Results?.map(({ KV }) => KV) ?? [];
-  // One missing key fails the whole read with status 409, so the read is repeated without the failed steps.
-  const failed = response.status === 409 ? readBody({ ...response, status: 200 }, failures)?.Errors : undefined;
-  const others = names.filter((_name, position) => !failed?.some(({ OpIndex }) => OpIndex === position));
-  if (others.length < names.length) return fetchEntries(consul, others);
-  const message = `${consul.url} responded to /v1/txn with status ${response.status}, but not as Consul does`;
-  throw new OriginError(message, 'unexpected');
+/**
+ * @param listed the keys and the records that Manifest has
+ * @returns `null` if the key is newer in Manifest than its last copy
+ */
+function writesFor(wanted: Entry, listed: ReadonlyMap<string, Entry>, overwrites: boolean): KeyWrite[] | null {
+  const [current, recordKey] = [listed.get(wanted.Key), recordKeyOf(wanted.Key)];
+  const [ofConsul, ofManifest, recorded] = [
+    digestOf(wanted),
+    current && digestOf(current),
+    listed.get(recordKey)?.Value,
+  ];
+  const record = recorded === ofConsul ? [] : [{ Key: recordKey, Value: ofConsul, Flags: '0' }];
+  if (ofManifest === ofConsul) return record;
+  if (overwrites) return [wanted, ...record];
+  // A missing key without a record is untouched too.
+  const isUntouched = ofManifest === recorded && !current?.Session;
+  return isUntouched ? [{ ...wanted, Index: current?.ModifyIndex ?? 0 }, ...record] : null;
 }
 
-/** `JSON.parse` would round flags above 2^53. The pattern cannot match inside a string, where quotes are escaped. */
-function withFlagsAsText({ status, text }: ConsulResponse): ConsulResponse {
-  return { status, text: text.replace(/"Flags":\s*(\d+)/g, '"Flags":"$1"') };
+function digestOf({ Flags, Value }: Entry): string {
+  return createHash('sha256')
+    .update(`${Flags} ${Value ?? ''}`)
+    .digest('base64');
 }
 
-function transactionOf(entries: readonly Entry[]): JsonText {
-  const steps = entries.map(
-    ({ Key, Value, Flags }) =>
-      `{"KV":{"Verb":"set","Key":${JSON.stringify(Key)},"Value":${JSON.stringify(Value)},"Flags":${Flags}}}`,
-  );
-  return new JsonText(`[${steps.join(',')}]`);
-}
-
-function* partsOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
-  let part: Entry[] = [];
-  let characters = 0;
-  for (const each of entries) {
-    const length = each.Value?.length ?? 0;
-    if (part.length > 0 && characters + length > charactersPerWrite) {
-      yield part;
-      [part, characters] = [[], 0];
-    }
-    part.push(each);
-    characters += length;
-  }
-  if (part.length > 0) yield part;
+/** The record of a very long key keeps the start of the key, which decides the rights, and ends with a hash. */
+function recordKeyOf(key: string): string {
+  const whole = importRecordPrefix + key;
+  if (Buffer.byteLength(whole) <= maxKeyBytes) return whole;
+  return [...whole].slice(0, maxKeyBytes / 5).join('') + createHash('sha256').update(key).digest('hex');
 }

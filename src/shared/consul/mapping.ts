@@ -7,7 +7,7 @@ import { minUpProblem } from '../model/drains/minimum-texts.ts';
 import { externalKey } from '../model/nodes/node-records.ts';
 import { patchBetween } from '../model/patches.ts';
 import type { Compat, ConsulCheck } from '../replicated/consul/compat.ts';
-import { nodeOf } from '../replicated/consul/compat.ts';
+import { importMarkOf, nodeOf } from '../replicated/consul/compat.ts';
 import { environmentKey } from '../replicated/consul/meta.ts';
 import { isFurther, suggestedEnvironment } from '../replicated/environment-names.ts';
 import { nodeKey } from '../replicated/nodes/nodes.ts';
@@ -66,8 +66,10 @@ export function toDefinition(registration: Registration): ConsulDefinition | nul
  * applies only the difference between the two definitions to the listed fields.
  */
 export function keepingUpdates(body: MappedBody, listed: Registration | undefined): MappedBody {
-  const before = listed && toDefinition(listed);
-  if (!before) return body;
+  const current = listed && toDefinition(listed);
+  if (!current) return body;
+  // An import sends Consul's address again, which is no change even if an update has replaced that address.
+  const before = importMarkOf(current) ? { ...current, ...listed.compat?.consul, checks: current.checks } : current;
   const patch = patchBetween(picked(toRegistration(before).body, updatableFields), picked(body, updatableFields));
   return Object.assign({ ...body }, mergePatch(picked(listed, updatableFields), patch));
 }

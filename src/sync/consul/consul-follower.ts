@@ -1,5 +1,7 @@
 import { posix } from 'node:path';
 import { sleep } from '../../client/calls/facilities.ts';
+import { groupBy } from '../../shared/base/groups.ts';
+import { inParallel } from '../../shared/base/in-parallel.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
 import { serversService } from '../../shared/consul/members-alias.ts';
 import type { SourceInstance } from '../../shared/replicated/sources/sources.ts';
@@ -8,7 +10,8 @@ import { OriginError } from '../origin-error.ts';
 import type { SyncLog, SyncProblem } from '../problems.ts';
 import type { ConsulApi } from './consul-api.ts';
 import { type Changes, ConsulChanges, maxPauseMs } from './consul-changes.ts';
-import { ConsulReads } from './consul-reads.ts';
+import { ConsulReads, parallelReads } from './consul-reads.ts';
+import { type KnownService, noInstances, readService } from './known-services.ts';
 import { syncedInstance } from './synced-instance.ts';
 
 export interface FollowerSettings {
@@ -17,10 +20,12 @@ export interface FollowerSettings {
   readonly services?: readonly string[] | undefined;
   /** Whether a Consul that shows no instance at all is believed. */
   readonly allowEmpty: boolean;
+  /** Reads the instances that an earlier sync has left in the source, in the form that they had in Consul. */
+  readCopies(): Promise<readonly HealthEntry[]>;
 }
 
 /** The instances of each service, by its name in Consul. */
-type Catalog = ReadonlyMap<string, readonly HealthEntry[]>;
+type Catalog = ReadonlyMap<string, KnownService>;
 
 /** A blocking query does not show that Consul hangs, so the list of services is also read this often. */
 const probeEveryMs = 3_000;
@@ -28,11 +33,10 @@ const probeEveryMs = 3_000;
 /** A change of the token's rights wakes no blocking query, so all services are also read this often. */
 const readAllEveryMs = 60_000;
 
-const parallelReads = 8;
-
 /**
  * Follows a Consul in rounds. A round reads the services that may have changed, and reports them only if all
- * its reads have succeeded. So an incomplete list never removes an instance.
+ * its reads have succeeded. So an incomplete list never removes an instance, and neither does a list that Consul has
+ * filtered by the rights of the token.
  */
 export class ConsulFollower implements Origin {
   readonly source = { kind: 'consul', origin: (): string => `datacenter ${this.#datacenter}` };
@@ -84,26 +88,45 @@ export class ConsulFollower implements Origin {
       this.#readAllAtMs = facilities.monotonicMs() + readAllEveryMs;
       await this.#checkDatacenter(reads);
     }
-    const shown = await reads.serviceNames();
-    const names = this.#settings.services ?? shown.filter((name) => name !== serversService);
-    const before: Catalog = this.#catalog ?? new Map();
+    const { value: shown, isFiltered } = await reads.serviceNames();
     const listed = new Set(shown);
+    const isFirst = this.#catalog === null;
+    let earlier: Promise<Catalog> | undefined;
+    // Only a first round in which Consul hides something needs the copies of an earlier sync.
+    const known = async () => {
+      earlier ??= this.#catalog ? Promise.resolve(this.#catalog) : this.#earlierCatalog();
+      return earlier;
+    };
+    const before: Catalog = this.#catalog ?? new Map();
+    const unlisted = isFiltered ? [...(await known())].filter(([name, each]) => !listed.has(name) && hasAny(each)) : [];
+    const names =
+      this.#settings.services ??
+      [...shown, ...unlisted.map(([name]) => name)].filter((name) => name !== serversService);
     const outdated = names.filter((name) => isOutdated(name, before.get(name), listed.has(name), changes));
-    const fresh = await readEach(outdated.filter(isReadable), reads);
-    const after: Catalog = new Map(names.map((name) => [name, fresh.get(name) ?? before.get(name) ?? []]));
-    const hasLostService = [...before].some(([name, entries]) => entries.length > 0 && !after.get(name)?.length);
-    if (hasLostService || this.#catalog === null) await this.#checkSight(after, shown, reads);
+    const read = async (name: string) =>
+      [name, await readService(name, reads, async () => (await known()).get(name))] as const;
+    const fresh = new Map(await inParallel(outdated.filter(isReadable), parallelReads, read));
+    const after: Catalog = new Map(names.map((name) => [name, fresh.get(name) ?? before.get(name) ?? noInstances]));
+    const hasLostService = [...before].some(([name, { shown }]) => shown.length > 0 && !after.get(name)?.shown.length);
+    // If Consul says what it hides, the token need not prove its sight.
+    const hidesAny = [...after.values()].some(({ hidden }) => hidden.length > 0);
+    if ((hasLostService || isFirst) && !hidesAny) await this.#checkSight(after, shown, reads);
 
-    if (this.#catalog === null) {
-      report.all(new Map([...after].map(([name, entries]) => [name, this.#reportOf(name, entries)])));
+    if (isFirst) {
+      report.all(new Map([...after].map(([name, service]) => [name, this.#reportOf(name, service)])));
     } else {
       const gone = [...before.keys()].filter((name) => !after.has(name));
       // Comparing the entries is much cheaper than converting them.
       const changed = outdated.filter((name) => JSON.stringify(before.get(name)) !== JSON.stringify(after.get(name)));
-      for (const name of changed) report.group(name, this.#reportOf(name, after.get(name) ?? []));
+      for (const name of changed) report.group(name, this.#reportOf(name, after.get(name) ?? noInstances));
       for (const name of gone) report.group(name, { instances: [], skipped: undefined, problems: [] });
     }
     this.#catalog = after;
+  }
+
+  async #earlierCatalog(): Promise<Catalog> {
+    const byName = groupBy(await this.#settings.readCopies(), ({ Service }) => Service.Service);
+    return new Map([...byName].map(([name, hidden]) => [name, { shown: [], hidden }]));
   }
 
   async #checkDatacenter(reads: ConsulReads): Promise<void> {
@@ -120,9 +143,9 @@ export class ConsulFollower implements Origin {
    */
   async #checkSight(catalog: Catalog, shown: readonly string[], reads: ConsulReads): Promise<void> {
     if (this.#settings.allowEmpty) return;
-    const filled = [...catalog].find(([, entries]) => entries.length > 0)?.[0];
+    const filled = [...catalog].find(([, service]) => service.shown.length > 0)?.[0];
     for (const witness of [filled, serversService, shown.find((name) => name !== serversService)]) {
-      if (witness !== undefined && (await reads.instancesOf(witness)).length > 0) return;
+      if (witness !== undefined && (await reads.instancesOf(witness)).value.length > 0) return;
     }
     throw new OriginError(
       'Consul shows no instance at all, not even its own servers, so the token probably lacks a right',
@@ -131,7 +154,7 @@ export class ConsulFollower implements Origin {
     );
   }
 
-  #reportOf(service: string, entries: readonly HealthEntry[]): Report {
+  #reportOf(service: string, known: KnownService): Report {
     const warning = (message: string): SyncProblem => ({ message, fields: { service } });
     if (!isReadable(service)) {
       const reason = 'Consul cannot return a service with this name. Rename it';
@@ -141,13 +164,16 @@ export class ConsulFollower implements Origin {
     }
     const instances: SourceInstance[] = [];
     const reasons: string[] = [];
-    for (const entry of entries) {
+    for (const [at, entry] of [...known.shown, ...known.hidden].entries()) {
       const result = syncedInstance(entry, this.#settings.source);
       if ('skipped' in result) reasons.push(result.skipped);
-      else instances.push(result);
+      else instances.push(at < known.shown.length ? result : unobserved(result));
     }
     const problems = reasons.map((reason) => warning(`an instance is not copied. ${reason}`));
-    if (entries.length === 0 && this.#settings.services)
+    if (known.hidden.length > 0) {
+      const fix = 'Let the token read the service and its nodes, or follow only other services with --service';
+      problems.push(warning(`Consul hides instances from CONSUL_HTTP_TOKEN, so their copies are unknown. ${fix}`));
+    } else if (known.shown.length === 0 && this.#settings.services)
       problems.push(warning('Consul shows no instance of this service'));
     const skipped = reasons.length > 0 ? { count: reasons.length, example: `${service}: ${reasons[0]}` } : undefined;
     return { instances, skipped, problems };
@@ -161,27 +187,20 @@ function isReadable(name: string): boolean {
 
 function isOutdated(
   name: string,
-  known: readonly HealthEntry[] | undefined,
+  known: KnownService | undefined,
   isListed: boolean,
   { everything, services, nodes }: Changes,
 ): boolean {
-  if (everything || !known || services.has(name) || (!isListed && known.length > 0)) return true;
-  return nodes.size > 0 && known.some(({ Node }) => nodes.has(Node.Node));
+  if (everything || !known || services.has(name) || (!isListed && known.shown.length > 0)) return true;
+  if (isListed && known.shown.length === 0 && known.hidden.length > 0) return true;
+  return nodes.size > 0 && known.shown.some(({ Node }) => nodes.has(Node.Node));
 }
 
-async function readEach(names: readonly string[], reads: ConsulReads): Promise<Catalog> {
-  const catalog = new Map<string, readonly HealthEntry[]>();
-  const waiting = [...names];
-  const work = async () => {
-    for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
-      catalog.set(name, await reads.instancesOf(name));
-    }
-  };
-  try {
-    await Promise.all(Array.from({ length: parallelReads }, work));
-    return catalog;
-  } finally {
-    // After a failure, the other workers stop too.
-    waiting.length = 0;
-  }
+function hasAny({ shown, hidden }: KnownService): boolean {
+  return shown.length + hidden.length > 0;
+}
+
+/** An instance that was unhealthy stays so, because an `unknown` instance can get traffic. */
+function unobserved({ warning: _warning, ...instance }: SourceInstance): SourceInstance {
+  return instance.status === 'up' ? { ...instance, status: 'unknown' } : instance;
 }

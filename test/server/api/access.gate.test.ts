@@ -72,7 +72,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'changeSource claimLock confirmHosted deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService expect extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService registerHosted releaseClaim renewClaim reportCalls resign revokeLock setMaintenance setNodeMaintenance update updateConsulCheck',
+      'changeSource claimLock confirmHosted deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService expect extendLeases heartbeat heartbeats importConsulServices openSource register registerConsulCheck registerConsulService registerHosted releaseClaim renewClaim reportCalls resign revokeLock setMaintenance setNodeMaintenance update updateConsulCheck',
     rest: 'changeSource claimLock deleteSource deregisterInstance expectInstances heartbeat heartbeatInstance heartbeats openSource registerInstance releaseClaim renewClaim reportCalls resign revokeLock setMaintenance setNodeMaintenance updateInstance',
     grpc: 'ChangeSource Claim DeleteSource Deregister Expect ExtendLeases Heartbeat HeartbeatStream Heartbeats OpenSource Register ReleaseClaim RenewClaim ReportCalls Resign RevokeLock SetGuardedMaintenance SetMaintenance SetNodeMaintenance Update',
   },

@@ -1,18 +1,29 @@
 import { Argument } from 'commander';
 import { z } from 'zod';
-import { append } from '../../../shared/base/groups.ts';
-import { type HealthEntry, healthEntries } from '../../../shared/consul/imported.ts';
+import { batchesOf } from '../../../shared/base/batches.ts';
+import { groupBy } from '../../../shared/base/groups.ts';
+import { maxInstancesPerImport } from '../../../shared/consul/import-requests.ts';
+import type { HealthEntry } from '../../../shared/consul/imported.ts';
 import { serversService } from '../../../shared/consul/members-alias.ts';
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
-import { type ConsulApi, exampleConsulUrl, readBody } from '../../../sync/consul/consul-api.ts';
-import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
-import { copyInstance, type ImportOutcome, notCopied, whyNeverCopied } from '../../consul/copy-instance.ts';
+import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
+import { ConsulReads, parallelReads } from '../../../sync/consul/consul-reads.ts';
+import { consulApiOfMembers, consulAt, consulVariablesHelp } from '../../consul/connect.ts';
+import {
+  type CopySettings,
+  copyInstances,
+  type ImportOutcome,
+  movedWarning,
+  notCopied,
+  whyNeverCopied,
+} from '../../consul/copy-instances.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { followedAmong } from '../../consul/followed.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
 import { emptyVariableWarning, metaInEnvironmentOfCommand } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
+import { inBulk } from '../../terminal/bulk-work.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, type ExitCode, exitCodes, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -21,8 +32,21 @@ import { type Column, printable, renderData, renderTable } from '../../terminal/
 interface ImportFlags extends ConnectionFlags {
   readonly dryRun?: boolean;
   readonly keys: boolean;
+  readonly overwriteKeys?: boolean;
   readonly validFor: string;
 }
+
+interface Planned {
+  readonly entry: HealthEntry;
+  /** The source that already has the instance. */
+  readonly source: string | undefined;
+  readonly whySkipped: string | undefined;
+}
+
+const parallelBatches = 4;
+
+const hiddenServicesWarning =
+  'Consul hides some of its services or instances, which are not copied. Set CONSUL_HTTP_TOKEN to a token that may read all services and nodes.';
 
 export function addImportCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('import'))
@@ -32,17 +56,19 @@ export function addImportCommand(program: CommandWithHelp, io: CommandIo): void 
     .description(
       'Copies the services and keys of a running Consul, without changing anything in Consul. Members probe the HTTP, TCP and gRPC checks ' +
         'whose targets Consul shows. For other checks, only the status is copied: repeat the command to keep it current. ' +
-        'Keys replace the keys of the same name, and the command fails if it cannot copy a key. ' +
+        'The command skips each instance and key that is newer in Manifest, and fails if it cannot copy a key. ' +
         'Sessions and prepared queries are not copied: the command only counts and names them.',
     )
     .option('--dry-run', 'show what would be copied, and change nothing')
     .option('--no-keys', 'copy only the services, and leave the keys out')
+    .option('--overwrite-keys', 'also replace the keys that were changed or deleted in Manifest')
     .option('--valid-for <TIME>', 'time after which a copied status becomes critical', '1h')
     .addExamples(`
   $ chora-manifest import consul ${exampleConsulUrl} --dry-run
   $ chora-manifest import consul ${exampleConsulUrl}
 
 With MANIFEST_ENVIRONMENT outside production, each service must name its environment in Consul. Only a preview is added by itself.
+${consulVariablesHelp}
 `)
     .action((_source: string, url: string, flags: ImportFlags) => importConsul(url, flags, io));
 }
@@ -52,41 +78,38 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   const validSeconds = parseDurationMs(flags.validFor, '--valid-for') / 1_000;
   const manifest = await consulApiOfMembers([...membersIn(flags).keys()], flags);
   const consul = consulAt(url, timeoutMs);
-  const entries = await fetchEntries(consul, url);
+  if (flags.overwriteKeys && !flags.keys)
+    throw usageError('--overwrite-keys contradicts --no-keys', 'omit one of them');
+  const { entries, isFiltered } = await fetchEntries(new ConsulReads(consul), io);
   // This request verifies that --url is not Consul itself, which has the same default port and would accept the writes.
-  if (!flags.dryRun && (await manifest.call({ method: 'GET', path: '/v1/services?limit=1' })).status !== 200) {
+  const probe = { method: 'GET', path: '/v1/services?limit=1' } as const;
+  const isMember = (await (flags.dryRun ? manifest.attempt(probe) : manifest.call(probe))).status === 200;
+  if (!isMember && !flags.dryRun) {
     const hint = 'set --url to the REST address of a member, and not to that of Consul';
     throw usageError(`${flags.url} does not respond as a member does`, hint);
   }
-  const copies: ImportOutcome[] = [];
   let exitCode: ExitCode = exitCodes.failure;
-  const noteForbidden = () => {
+  const onForbidden = () => {
     exitCode = exitCodes.unauthorized;
   };
-  // A token for some services or environments copies what it may. Without any right to write, the import stops at once.
-  const onForbidden = !flags.dryRun && (await mayWrite(manifest)) ? noteForbidden : undefined;
-  const followed = await followedAmong(entries, manifest);
-  const bySource = new Map<string | undefined, ImportOutcome[]>();
+  const followed = isMember ? await followedAmong(entries, manifest) : new Map<HealthEntry, string>();
   // All entries get their environment before the first write, so that a refusal leaves no partial import.
-  const planned = entries.map((entry) => {
+  const planned = entries.map((entry): Planned => {
     const source = followed.get(entry);
-    return { source, entry: source || whyNeverCopied(entry) ? entry : inEnvironmentOfCommand(entry) };
+    const whySkipped = source ? `The source ${source} already has it.` : whyNeverCopied(entry);
+    return { source, whySkipped, entry: whySkipped ? entry : inEnvironmentOfCommand(entry) };
   });
-  for (const { source, entry } of planned) {
-    const copy = source
-      ? notCopied(entry, 'skipped', `The source ${source} already has it.`)
-      : await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden);
-    copies.push(copy);
-    append(bySource, source, copy);
-  }
-  io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
-  const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest) : null;
+  const settings = { manifest: isMember ? manifest : null, isDryRun: flags.dryRun === true, validSeconds, onForbidden };
+  const copies = await copyAll(planned, settings, flags, io);
+  const keysSettings = { overwrites: flags.overwriteKeys === true, io };
+  const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest, keysSettings) : null;
   // Standard output has only the instances, because programs parse that list.
   if (keys && keys.copied.length > 0) {
     io.writeError(`${flags.dryRun ? 'Would copy' : 'Copied'} keys ${printable(namesText(keys.copied))}.\n`);
   }
   const warnings = [
-    ...warningsAbout(bySource, flags),
+    ...(isFiltered ? [hiddenServicesWarning] : []),
+    ...warningsAbout(copies, planned, flags),
     ...new Set(planned.flatMap(({ entry }) => emptyVariableWarning(environmentIn(metaOf(entry))) ?? [])),
     ...(keys?.warnings ?? []),
     ...(await leftoversIn(consul, entries)),
@@ -96,6 +119,38 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   if (failed > 0 && keys?.failure) io.writeError(`warning: ${printable(keys.failure.message)}\n`);
   if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`, exitCode);
   if (keys?.failure) throw keys.failure;
+}
+
+/** Prints the outcomes, also those before a failure or an interruption. @returns them in the order of the entries */
+async function copyAll(
+  planned: readonly Planned[],
+  settings: CopySettings,
+  flags: ImportFlags,
+  io: CommandIo,
+): Promise<readonly ImportOutcome[]> {
+  const copies: ImportOutcome[] = [];
+  const run = async (batch: readonly Planned[]) => {
+    const wanted = batch.flatMap(({ entry, whySkipped }) => (whySkipped ? [] : entry));
+    const sent = await copyInstances(wanted, settings);
+    return batch.flatMap(({ entry, whySkipped }) =>
+      whySkipped ? notCopied(entry, 'skipped', whySkipped) : sent.splice(0, 1),
+    );
+  };
+  const print = async () =>
+    io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
+  const batches = batchesOf(planned, { maxItems: maxInstancesPerImport, maxSize: planned.length, sizeOf: () => 1 });
+  await inBulk(batches, io, {
+    unit: 'instances',
+    limit: parallelBatches,
+    sizeOf: ({ length }) => length,
+    run,
+    report: (outcomes) => copies.push(...outcomes),
+  }).catch(async (error: unknown) => {
+    if (copies.length > 0) await print();
+    throw error;
+  });
+  await print();
+  return copies;
 }
 
 const metaOf = ({ Service }: HealthEntry): Readonly<Record<string, string>> =>
@@ -108,26 +163,22 @@ function inEnvironmentOfCommand(entry: HealthEntry): HealthEntry {
   return Meta === given ? entry : { ...entry, Service: { ...Service, Meta } };
 }
 
-async function mayWrite(manifest: ConsulApi): Promise<boolean> {
-  const response = await manifest.send({ method: 'GET', path: '/v1/whoami' });
-  return readBody(response, z.object({ write: z.array(z.string()).min(1) })) !== null;
-}
-
-async function fetchEntries(consul: ConsulApi, url: string): Promise<HealthEntry[]> {
-  const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
-    const body = await consul.read(path, schema);
-    if (body !== null) return body;
-    const message = `${url} responded to ${path}, but not as Consul does`;
-    throw new CommandError(message, exitCodes.failure, `give the address of its HTTP API, such as ${exampleConsulUrl}`);
-  };
-  const names = Object.keys(await read('/v1/catalog/services', z.record(z.string(), z.array(z.string()).nullable())));
-  const entries: HealthEntry[] = [];
-  for (const name of names.filter((each) => each !== serversService).sort()) {
-    const found = await read(`/v1/health/service/${encodeURIComponent(name)}`, healthEntries);
-    // Consul matches service names without regard to case, so the response is filtered for the exact name.
-    entries.push(...found.filter(({ Service }) => Service.Service === name));
-  }
-  return entries;
+async function fetchEntries(
+  reads: ConsulReads,
+  io: CommandIo,
+): Promise<{ entries: HealthEntry[]; isFiltered: boolean }> {
+  const names = await reads.serviceNames();
+  const found = { entries: [] as HealthEntry[], isFiltered: names.isFiltered };
+  await inBulk(names.value.filter((name) => name !== serversService).sort(), io, {
+    unit: 'reads of Consul',
+    limit: parallelReads,
+    run: (name) => reads.instancesOf(name),
+    report({ value, isFiltered }) {
+      for (const entry of value) found.entries.push(entry);
+      found.isFiltered ||= isFiltered;
+    },
+  });
+  return found;
 }
 
 const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
@@ -139,21 +190,23 @@ const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
   { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
 ];
 
-/**
- * The instances of a source share one warning, because a move from Consul skips all instances on purpose.
- * @param bySource the outcomes by the source that has their instance. The key `undefined` has all other outcomes.
- */
+/** The instances of a source share one warning, and so do those that have moved, because a move skips them on purpose. */
 function* warningsAbout(
-  bySource: ReadonlyMap<string | undefined, readonly ImportOutcome[]>,
+  outcomes: readonly ImportOutcome[],
+  planned: readonly Planned[],
   { validFor, dryRun }: ImportFlags,
 ): Generator<string> {
-  if (bySource.size === 0)
+  if (outcomes.length === 0)
     yield 'Consul shows no services. It hides the services that CONSUL_HTTP_TOKEN must not read.';
-  for (const [source, skipped] of bySource) {
+  for (const [source, skipped] of groupBy(planned, ({ source }) => source)) {
     if (source === undefined) continue;
-    yield `The import skips the instances that the source ${source} already has ${namesText(skipped.map(({ id }) => id))}.`;
+    const ids = skipped.map(({ entry }) => entry.Service.ID);
+    yield `The import skips the instances that the source ${source} already has ${namesText(ids)}.`;
   }
-  const copies = bySource.get(undefined) ?? [];
+  const hasMoved = ({ warnings }: ImportOutcome) => warnings.includes(movedWarning);
+  const moved = outcomes.filter(hasMoved).map(({ id }) => id);
+  if (moved.length > 0) yield `The import skips the instances that are registered in Manifest ${namesText(moved)}.`;
+  const copies = outcomes.filter((outcome, at) => !planned[at]?.source && !hasMoved(outcome));
   for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);
   if (copies.some(({ status_only }) => status_only.length > 0)) {
     yield `A copied status becomes critical after ${validFor}, unless you repeat the import.`;

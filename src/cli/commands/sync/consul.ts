@@ -1,7 +1,8 @@
 import { serversService } from '../../../shared/consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
-import { consulAt } from '../../consul/connect.ts';
+import { consulAt, consulVariablesHelp } from '../../consul/connect.ts';
+import { copiesInSource } from '../../consul/source-copies.ts';
 import { collect, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -28,10 +29,17 @@ export function addSyncConsulCommand(sync: CommandWithHelp, io: CommandIo): void
     .addExamples(`
   $ chora-manifest sync consul ${exampleConsulUrl} --source consul
   $ chora-manifest sync consul ${exampleConsulUrl} --source consul --service web --service billing
+
+${consulVariablesHelp}
 `)
     .action((address: string, flags: ConsulFlags) => {
       const api = consulAt(address, parseDurationMs(flags.timeout, '--timeout'), 'ADDRESS');
-      const settings = { source: flags.source, services: parseServices(flags), allowEmpty: flags.allowEmpty === true };
+      const settings = {
+        source: flags.source,
+        services: parseServices(flags),
+        allowEmpty: flags.allowEmpty === true,
+        readCopies: () => copiesInSource(flags.source, { ...flags, output: 'json' }),
+      };
       return runSync(flags, io, 'consul', () => new ConsulFollower(api, settings));
     });
 }

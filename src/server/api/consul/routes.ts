@@ -12,6 +12,7 @@ import {
 } from '../../../shared/consul/agent-api.ts';
 import { parseCatalogRegistration, parseCatalogRemoval } from '../../../shared/consul/catalog-requests.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../../shared/consul/definitions.ts';
+import { importPath, parseImportRequest } from '../../../shared/consul/import-requests.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import type { ListingScope } from '../../../shared/model/consul/compat-service.ts';
 import { parseConfirmation, parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
@@ -303,6 +304,10 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       await request.call.run(operations.registerConsulService, input);
       sendJson(reply, true);
     }),
+    // Consul has no such route. Only `import consul` calls it.
+    route('PUT', importPath, operations.importConsulServices, async (request, reply) =>
+      sendJson(reply, await request.call.run(operations.importConsulServices, parseImportRequest(request.body))),
+    ),
     route('PUT', '/catalog/deregister', operations.deregisterConsulNode, async (request, reply) => {
       const { datacenter, ...input } = parseCatalogRemoval(request.body);
       requireDatacenter(request, datacenter, options);

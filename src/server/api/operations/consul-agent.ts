@@ -16,7 +16,7 @@ import { ownedBySource } from '../../../shared/model/sources/source-errors.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { type CheckResult, maxChecks } from '../../../shared/replicated/checks/checks.ts';
 import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
-import { consulKey } from '../../../shared/replicated/consul/compat.ts';
+import { consulKey, importMarkOf, withImportMark } from '../../../shared/replicated/consul/compat.ts';
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
 import { displacesPreview, refusalOfMove } from '../../../shared/replicated/environment-refusals.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -31,6 +31,7 @@ import { instancesOfNode, isUpWithoutAgent } from '../nodes/belongings.ts';
 import { beginMaintenance } from '../nodes/hosted-maintenance.ts';
 import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
+import { removeReplacedCopy } from './replaced-copies.ts';
 
 /** How often a write is tried while other writes change the same instance. */
 export const maxAttempts = 10;
@@ -70,11 +71,27 @@ export class ConsulAgent {
     const isReplaced = ({ check }: CheckDefinition) =>
       check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
     const change = (before: ConsulDefinition | null): ConsulDefinition => {
-      const inherits = keepsChecks && !displacesPreview(environmentIn(before?.meta), environmentIn(service.meta));
+      // The checks of an imported copy only imitate those in Consul, and no import would keep them current.
+      const isOwn =
+        !importMarkOf(before) && !displacesPreview(environmentIn(before?.meta), environmentIn(service.meta));
+      const inherits = keepsChecks && isOwn;
       const kept = inherits ? (before?.checks.filter((each) => !each.ofNode && !isReplaced(each)) ?? []) : [];
       return complete(withChecks({ ...service, checks: kept }, service.checks));
     };
+    return this.registerAs(service, change);
+  }
+
+  /** Registers what `change` makes of the listed service. It writes nothing if `change` returns `null`. */
+  registerAs(
+    service: ConsulDefinition,
+    change: (before: ConsulDefinition | null) => ConsulDefinition | null,
+  ): Promise<void> {
     return this.#change('service', service.id, change, { ...toRegistration(service).body, consulName: service.name });
+  }
+
+  /** @throws RegistryError if the caller must not change the service */
+  find(id: string): Promise<Instance | undefined> {
+    return this.#find('service', id);
   }
 
   /** Changes a service if it is registered, and returns whether it is. */
@@ -121,6 +138,8 @@ export class ConsulAgent {
     }
     if (!instance) throw unknown('service', serviceId);
     const drain_refusal = await this.#report(instance, hosted, options);
+    // The copy is removed last, so that the service is never missing.
+    if (hosted.service) await removeReplacedCopy(this.#services, { ...hosted, serviceId }, options, this.#caller);
     return { name, id, lease_id: instance.leaseId, drain_refusal };
   }
 
@@ -219,7 +238,7 @@ export class ConsulAgent {
   addCheck(serviceId: string, check: CheckDefinition): Promise<void> {
     return this.#change('service', serviceId, (before) => {
       if (!before) throw unknown('service', serviceId);
-      return withChecks(before, [check]);
+      return withChecks(takingOver(before, check.check.id), [check]);
     });
   }
 
@@ -250,6 +269,15 @@ export class ConsulAgent {
     } catch (error) {
       throw hasCode(error, 'service_gone', 'service_not_found') ? unknown('check', check) : error;
     }
+    if (!importMarkOf(instance.registration.compat?.consul)?.checks.includes(check)) return;
+    // The update has succeeded. If the mark cannot be changed now, the next update tries again.
+    const takeOver = async () => {
+      this.#caller.requireValidToken();
+      await this.#change('check', check, (before) => before && takingOver(before, check));
+    };
+    await takeOver().catch((error: unknown) => {
+      if (!(error instanceof RegistryError)) throw error;
+    });
   }
 
   /** @param reason `null` ends the maintenance */
@@ -261,7 +289,7 @@ export class ConsulAgent {
 
   /**
    * Reads, changes and writes a service. If another registration has changed the service in between, it begins again.
-   * @param claim is given for a registration, which also replaces what updates have changed
+   * @param claim is given for a registration, which also replaces what updates have changed, unless it is an import
    */
   async #change(
     kind: 'service' | 'check',
@@ -269,13 +297,14 @@ export class ConsulAgent {
     change: (before: ConsulDefinition | null) => ConsulDefinition | null,
     claim?: Claim,
   ): Promise<void> {
+    const keepsUpdates = (service: ConsulDefinition) => !claim || importMarkOf(service) !== undefined;
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id, this.#options, this.#agent, claim);
       refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
       if (!service) return;
       const { body: mapped, compat } = toRegistration(service);
-      const fields = claim ? mapped : keepingUpdates(mapped, before?.registration);
+      const fields = keepingUpdates(mapped, keepsUpdates(service) ? before?.registration : undefined);
       const body = { ...fields, name: this.#allowedName(fields, service.name, before) };
       await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
@@ -332,9 +361,10 @@ export class ConsulAgent {
     await Promise.all(added.slice(0, maxChecks).map(refuse));
   }
 
-  async remove({ registration: { name, id } }: Pick<Instance, 'registration'>): Promise<void> {
+  /** @param lease_id keeps a later registration with the same id from being removed */
+  async remove({ registration: { name, id } }: Pick<Instance, 'registration'>, lease_id?: number): Promise<void> {
     try {
-      await this.#services.registry.deregister({ name, id }, this.#optionsFor(name));
+      await this.#services.registry.deregister({ name, id, ...(lease_id && { lease_id }) }, this.#optionsFor(name));
     } catch (error) {
       if (!hasCode(error, 'service_not_found')) throw error;
     }
@@ -396,6 +426,12 @@ export class ConsulAgent {
   #optionsFor(service: string): ServedOptions {
     return this.#caller.optionsFor(service, this.#options);
   }
+}
+
+/** Takes a check of an imported copy from the import, because a program now defines the check or reports to it. */
+function takingOver(service: ConsulDefinition, checkId: string): ConsulDefinition {
+  const mark = importMarkOf(service);
+  return mark ? withImportMark(service, { ...mark, checks: mark.checks.filter((id) => id !== checkId) }) : service;
 }
 
 /** A change of the name takes two writes, so the state machine cannot see that it moves an id to another environment. */

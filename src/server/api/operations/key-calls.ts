@@ -1,5 +1,6 @@
 /** This file has the work of the operations on keys, which is mostly to check the caller's rights. */
 
+import { withoutImportRecords } from '../../../shared/model/keys/import-records.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import type { FoundKeys, KeyService, TransactionResult } from '../../../shared/model/keys/key-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
@@ -37,10 +38,9 @@ export async function readKeys(
   // A query outside of the caller's prefixes is not run. Its index and `isFiltered` would reveal which keys exist.
   const isInReach = canFindAny(identity, query);
   const found = await requireKeys(services).read(isInReach ? query : nothing, options);
-  const entries = mayReadKey(identity, query.key)
-    ? found.entries
-    : found.entries.filter(({ key }) => mayReadKey(identity, key));
-  return { ...found, entries, isFiltered: !isInReach || entries.length < found.entries.length };
+  const listed = withoutImportRecords(found.entries, [query.key]);
+  const entries = mayReadKey(identity, query.key) ? listed : listed.filter(({ key }) => mayReadKey(identity, key));
+  return { ...found, entries, isFiltered: !isInReach || entries.length < listed.length };
 }
 
 function canFindAny(identity: Identity, { key, isPrefix }: KeysQuery): boolean {
@@ -71,7 +71,9 @@ export async function transact(
   if (steps.some(isWrite)) noticeSharedKeys(services, caller.identity);
   const run = async () => {
     await authorizeLocks(services, steps, options, caller);
-    return requireKeys(services).transact(steps, options);
+    const result = await requireKeys(services).transact(steps, options);
+    const asked = steps.map(({ key }) => key);
+    return result.isApplied ? { ...result, entries: withoutImportRecords(result.entries, asked) } : result;
   };
   const folders = steps.filter(({ verb }) => verb === 'delete-tree').map(({ key }) => key || '(all keys)');
   return folders.length === 0 ? run() : deletingFolders(folders, caller, run);

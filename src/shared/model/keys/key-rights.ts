@@ -1,5 +1,6 @@
 /** This file decides which of Consul's keys a caller may read and write (docs/access.md). */
 import type { Rights } from '../../replicated/access/tokens.ts';
+import { keyForRights } from './import-records.ts';
 
 export type KeyRights = Pick<Rights, 'admin' | 'read_keys' | 'write_keys'>;
 
@@ -14,5 +15,5 @@ export function mayWriteKey(rights: KeyRights, key: string): boolean {
 }
 
 function covers(prefixes: readonly string[] | undefined, key: string): boolean {
-  return prefixes?.some((prefix) => key.startsWith(prefix)) ?? false;
+  return prefixes?.some((prefix) => keyForRights(key).startsWith(prefix)) ?? false;
 }

@@ -23,7 +23,7 @@ export interface ConsulService {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly weights: { readonly passing: number; readonly warning: number };
-  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`, and its `Node` (see `nodeOf`). */
+  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`, its `Node` (see `nodeOf`), and its `ImportMark`. */
   readonly others: Readonly<Record<string, unknown>>;
   /** Consul's details for each check, in the order of `Registration.checks`, which holds the ids of the checks. */
   readonly checks: readonly ConsulCheck[];
@@ -43,6 +43,33 @@ export interface ConsulService {
         readonly hasNodeAddress?: boolean | undefined;
       }
     | undefined;
+}
+
+/** What an import has copied, and may therefore change again. */
+export interface ImportMark {
+  /** The node of the instance in Consul. */
+  readonly node: ShownNode;
+  /** The ids of the copied checks. */
+  readonly checks: readonly string[];
+  /** The reason of the copied maintenance. */
+  readonly maintenance?: string | undefined;
+}
+
+/** Only a copy from `import consul` has a mark. Any other registration of the instance removes it. */
+export function importMarkOf(service: Pick<ConsulService, 'others'> | null | undefined): ImportMark | undefined {
+  return service?.others.ImportMark as ImportMark | undefined;
+}
+
+export function withImportMark<Service extends Pick<ConsulService, 'others'>>(
+  service: Service,
+  mark: ImportMark,
+): Service {
+  return { ...service, others: { ...service.others, ImportMark: mark } };
+}
+
+/** Whether a node of Consul and a node of Manifest are the same machine. */
+export function isCopyOfNode(ofConsul: ShownNode, own: ShownNode): boolean {
+  return ofConsul.address === own.address || ofConsul.name.toLowerCase() === own.name.toLowerCase();
 }
 
 export interface ConsulCheck {

@@ -80,6 +80,9 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
       ...atAgent('service/register', { ...service, Name: 'host-shared' }),
       put('/catalog/register', { Node: name, Address: '127.0.0.1', Service: { ...service, Service: name } }),
     ],
+    importConsulServices: [
+      { ...put('/catalog/import', { instances: [], dry_run: false }), neverWorks: /limited to the node/ },
+    ],
     registerHosted: [
       { consul: hosting(name, null, { maintenance: 'work' }) },
       { consul: hosting(name, { ...service, Name: name }) },

@@ -1,0 +1,20 @@
+/**
+ * `import consul` keeps a record of each key that it has copied, so that a repetition can tell whether the key has been
+ * changed or deleted in Manifest. A record is a key below this prefix. It has the rights of the copied key.
+ */
+export const importRecordPrefix = '.chora-manifest/imported/';
+
+/** Returns the key whose rights apply to a key. */
+export function keyForRights(key: string): string {
+  return key.startsWith(importRecordPrefix) ? key.slice(importRecordPrefix.length) : key;
+}
+
+/** Omits the records from the result of a read that has not named their prefix, so that lists equal those of Consul. */
+export function withoutImportRecords<Entry extends { readonly key: string }>(
+  entries: readonly Entry[],
+  askedKeys: readonly string[],
+): readonly Entry[] {
+  const isRecord = (key: string) => key.startsWith(importRecordPrefix);
+  const canFindRecords = askedKeys.some((key) => importRecordPrefix.startsWith(key));
+  return canFindRecords && !askedKeys.some(isRecord) ? entries.filter(({ key }) => !isRecord(key)) : entries;
+}
