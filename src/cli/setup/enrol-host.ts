@@ -7,6 +7,7 @@ import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { InstalledAgent } from './installed-agent.ts';
+import { refuseToStopConsul } from './running-consul.ts';
 import { commandLine, run, type Show } from './service.ts';
 
 /** Sets up the host agent. A running Consul is stopped last, when all that can be checked is right. @throws CommandError */
@@ -30,6 +31,7 @@ export async function enrolHost(given: GivenInvitation, io: CommandIo, environme
     const hint = `${lack.fix}\nThen repeat this command. To switch without that right, stop Consul first.`;
     throw new CommandError(`Consul keeps running, because ${lack.problem}`, exitCodes.unauthorized, hint);
   }
+  if (hasConsul) await refuseToStopConsul(node, report, show);
   if (lack) show(`warning: ${lack.problem}; ${lack.fix}`);
   if (!service.isManaged) {
     show('The files are ready, but no systemd unit can run the agent here. Stop Consul if it runs, and start this:\n');
