@@ -19,6 +19,7 @@ from chora_manifest_client.served_as import REFUSAL_HEADER, SERVICE_HEADER, mark
 
 TESTS = Path(__file__).resolve().parent
 EVENTS = {"accept": "text/event-stream"}
+MCP = {"mcp-session-id": "7"}
 
 
 class Wsgiref(unittest.TestCase):
@@ -79,9 +80,10 @@ class Wsgiref(unittest.TestCase):
             self.assertEqual((response.status, response.getheader(REFUSAL_HEADER)), (421, mark if repeated else None))
             response.close()
 
-    def test_finishes_the_events_that_are_being_sent_and_cuts_off_silent_ones_long_before_the_grace(self) -> None:
+    def test_finishes_events_that_pause_and_cuts_off_the_stream_of_an_mcp_client_long_before_the_grace(self) -> None:
         self.start()
-        silent, answer = (self.call("GET", path, EVENTS if self.kind == "wsgiref" else {}) for path in ("/events", "/answer"))
+        headers = EVENTS if self.kind == "wsgiref" else {}
+        silent, answer = self.call("GET", "/events", {**headers, **MCP}), self.call("GET", "/answer", headers)
         self.program.send_signal(signal.SIGTERM)
         self.assertTrue(answer.read().endswith(b"data: 1\n\ndata: done\n\n"))
         self.expect_error(silent)
@@ -147,12 +149,13 @@ class HttpServer(Wsgiref):
         self.expect_clean_end()
         self.assertEqual(self.output.count("lifespan ended"), self.kind == "uvicorn")
 
-    def test_cuts_off_a_feed_with_a_stream_that_is_older_than_the_grace_before_the_grace_ends(self) -> None:
+    def test_cuts_off_busy_and_silent_feeds_that_are_older_than_the_grace_before_the_grace_ends(self) -> None:
         self.start(grace=8)
         leaving = self.connect()
         leaving.request("GET", "/ticker", headers=EVENTS)
         leaving.getresponse().close()
         leaving.close()
+        silent = self.call("GET", "/events", EVENTS)
         ticker = self.call("GET", "/ticker", EVENTS)
         began = time.monotonic()
         while time.monotonic() - began < 8:
@@ -160,7 +163,7 @@ class HttpServer(Wsgiref):
         young = self.call("GET", "/ticker", EVENTS)
         self.program.send_signal(signal.SIGTERM)
         stopped = time.monotonic()
-        for response in (ticker, young):
+        for response in (ticker, young, silent):
             self.expect_error(response)
         self.assertLess(time.monotonic() - stopped, 8)
         self.expect_clean_end()
@@ -195,7 +198,7 @@ class Uvicorn(HttpServer):
 
     def test_a_stream_that_cannot_be_cancelled_does_not_prevent_the_clean_up(self) -> None:
         self.start()
-        self.assertEqual(self.call("GET", "/shielded", {}).read(4), b"data")
+        self.assertEqual(self.call("GET", "/shielded", MCP).read(4), b"data")
         self.program.send_signal(signal.SIGTERM)
         output, _ = self.program.communicate(timeout=30)
         self.assertEqual((self.program.returncode, output), (0, "streams were told\nlifespan ended\nreturned\n"))

@@ -17,10 +17,10 @@ const maxDrainMs = 5_000;
 const streamsMs = 1_000;
 
 /**
- * A stream of events that still sends may need what the clean-up closes. But it may also never end, and a supervisor may
+ * A GET stream of events may need what the clean-up closes. But it may also never end, and a supervisor may
  * not wait for the whole grace. So the clean-up waits for such streams only for this share of the grace.
  */
-const shareOfSendingStreams = 1 / 5;
+const shareOfEventStreams = 1 / 5;
 
 /** The program's clean-up gets this time even if the requests have used up the grace. */
 const minCleanUpMs = 3_000;
@@ -46,7 +46,7 @@ interface StopPlan {
 
 function planStop(graceMs: number): StopPlan {
   const nowMs = monotonicMs();
-  const cleanUpDueMs = nowMs + graceMs * shareOfSendingStreams;
+  const cleanUpDueMs = nowMs + graceMs * shareOfEventStreams;
   return { deadlineMs: nowMs + graceMs, cleanUpDueMs, oldestStreamMs: nowMs - graceMs };
 }
 

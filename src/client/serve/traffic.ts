@@ -16,9 +16,6 @@ const requestEvents = new Set<unknown>(['request', 'checkContinue', 'checkExpect
 /** The first request of a new connection may be on its way for this long. */
 const firstRequestMs = 1_000;
 
-/** A stream of events that has sent nothing for this time is taken to wait for ever. */
-const silentMs = 3_000;
-
 /** An HTTP/2 session is cut with this error code. Otherwise its callers would see their streams end as usual. */
 const http2InternalError = 2;
 
@@ -126,16 +123,19 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  /** @param oldestMs a stream that began before this time and still sends can show that its URL is a live feed */
+  /** @param oldestMs a stream that began before this time can show that it is a live feed */
   hasFinishingStreams(oldestMs: number): boolean {
-    const feeds = this.#findFeeds(oldestMs);
-    return [...this.#exchanges.values()].some((exchange) => mayFinish(exchange, feeds));
+    return this.#findFinishingStreams(oldestMs).size > 0;
   }
 
-  /** A busy feed always has young subscribers too, so the URL decides, and not the age of each stream. */
-  #findFeeds(oldestMs: number): ReadonlySet<string> {
-    const old = [...this.#exchanges.values()].filter((each) => each.arrivedMs < oldestMs && isSending(each));
-    return new Set(old.map(({ url }) => url).filter((url) => !this.#finiteRoutes.has(url)));
+  /** A GET stream of events may well have an end, as the response of a language model does, and may pause for a whole grace. */
+  #findFinishingStreams(oldestMs: number): ReadonlySet<Exchange> {
+    const streams = [...this.#exchanges.values()].filter((each) => each.response && isEndless(each));
+    const sending = streams.filter(({ sentMs }) => sentMs >= oldestMs);
+    // A busy feed always has young subscribers too, so an old stream that still sends decides for its whole URL.
+    const old = sending.filter(({ arrivedMs, url }) => arrivedMs < oldestMs && !this.#finiteRoutes.has(url));
+    const feeds = new Set(old.map(({ url }) => url));
+    return new Set(sending.filter(({ url, request }) => !feeds.has(url) && !isMcpFeed(request)));
   }
 
   /** Resolves when the requests that are open now have ended, except for endless streams. */
@@ -147,9 +147,9 @@ export class Traffic {
 
   /** Cuts off the upgraded connections, and the streams of events for which `hasFinishingStreams` does not wait. */
   cutOffEndlessStreams(oldestMs: number): void {
-    const feeds = this.#findFeeds(oldestMs);
+    const finishing = this.#findFinishingStreams(oldestMs);
     for (const [channel, exchange] of this.#exchanges)
-      if (isEndless(exchange) && !mayFinish(exchange, feeds)) cutOff(channel, exchange);
+      if (isEndless(exchange) && !finishing.has(exchange)) cutOff(channel, exchange);
   }
 
   closeIdleConnections(): void {
@@ -179,13 +179,9 @@ function noteWrites(response: ServerResponse, exchange: Exchange): void {
   };
 }
 
-/** A GET stream of events that still sends may well have an end, as the response of a language model does. */
-function mayFinish(exchange: Exchange, feeds: ReadonlySet<string>): boolean {
-  return isSending(exchange) && !feeds.has(exchange.url);
-}
-
-function isSending(exchange: Exchange): boolean {
-  return !!exchange.response && isEndless(exchange) && systemFacilities.monotonicMs() - exchange.sentMs < silentMs;
+/** The GET stream of an MCP client has only notifications, unless it resumes the response to an earlier request. */
+function isMcpFeed({ headers }: IncomingMessage): boolean {
+  return ('mcp-session-id' in headers || 'mcp-protocol-version' in headers) && !('last-event-id' in headers);
 }
 
 /** Returns whether a closed exchange was a GET stream of events that has reached its end before its caller left. */

@@ -51,14 +51,15 @@ test('the port stays open while requests arrive, but only for a third of the gra
   expect(warnings).not.toHaveBeenCalled();
 });
 
-test('close runs after the stream of a POST, and can end a WebSocket; a GET stream of events is cut off', async () => {
+test('close runs after the stream of a POST, and can end a WebSocket; the GET stream of an MCP client is cut off', async () => {
   const server = createServer((_, response) => {
     response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write('data: 1\n\n');
   }).listen(0);
   const close = vi.fn(() => accepted.end('going away'));
   const service = await serve(server, { close });
   const [caller, accepted] = await upgrade(server);
-  const [goodbye, events] = [text(caller), (await fetch(urlOf(server))).text().catch(() => 'cut off')];
+  const notifications = await fetch(urlOf(server), { headers: { 'mcp-session-id': '7' } });
+  const [goodbye, events] = [text(caller), notifications.text().catch(() => 'cut off')];
   const result = fetch(urlOf(server), { method: 'POST' }).then((response) => response.text());
   const response: ServerResponse = (await once(server, 'request'))[1];
   const sweeps = vi.spyOn(server, 'closeIdleConnections');
@@ -118,11 +119,47 @@ test('a GET stream of events that is still sending may finish before the clean-u
   expect(close).toHaveReturnedWith(true);
 });
 
-/** Makes the open streams older than the grace. */
-function skipGrace(): void {
-  const { monotonicMs } = systemFacilities;
-  vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => monotonicMs() + 2 * endlessMs);
+function skipTime(skippedMs: number): void {
+  vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(() => performance.now() + skippedMs);
 }
+
+/** Makes the open streams older than the grace. */
+const skipGrace = (): void => skipTime(2 * endlessMs);
+
+test.each([
+  ['a GET stream of events', {}],
+  ['the resumed response of an MCP server', { 'mcp-session-id': '7', 'last-event-id': '3' }],
+])('%s may pause until after the clean-up has begun, while an old silent feed is cut off', async (_, headers) => {
+  const server = createServer((_, response) => {
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\n\n');
+  }).listen(0);
+  const close = vi.fn();
+  const service = await serve(server, { close });
+  const feed = (await fetch(`${urlOf(server)}feed`)).text();
+  skipGrace();
+  const [[, response], answer] = await Promise.all([once(server, 'request'), fetch(urlOf(server), { headers })]);
+  const [events, stopped] = [answer.text().catch(() => 'cut off'), service.stop()];
+  await expect.poll(() => server.listening, { timeout: 20_000 }).toBe(false);
+  skipTime(2.5 * endlessMs);
+  await expect(feed).rejects.toThrow('terminated');
+  expect(close).toHaveBeenCalled();
+  response.end('data: done\n\n');
+  await stopped;
+  expect(await events).toBe('data: 1\n\ndata: done\n\n');
+});
+
+test('a busy feed that sends only now and then is cut off with its young subscribers', async () => {
+  const server = createServer((_, response) => {
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
+  }).listen(0);
+  const service = await serve(server, {});
+  const [[, response], old] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
+  skipGrace();
+  response.write(': still here\n\n');
+  const young = await fetch(urlOf(server));
+  skipTime(2 * endlessMs + 15_000);
+  await Promise.all([...[old, young].map((each) => expect(each.text()).rejects.toThrow('terminated')), service.stop()]);
+});
 
 test('a feed with a stream that is older than the grace is cut off at once, while another young stream finishes', async () => {
   const server = createServer(({ url }, response) => sendEvents(response, url === '/feed' ? Infinity : 40)).listen(0);

@@ -1,6 +1,6 @@
 """Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
 
-``/events`` sends one event and then waits for ever, ``/answer`` sends events for four seconds, and ``/ticker`` for ever.
+``/events`` sends one event and then waits for ever, ``/answer`` pauses for six seconds, and ``/ticker`` sends for ever.
 ``/ticker?once`` ends after one event. The events say whether the program has cleaned up.
 ``/hang`` never responds, and ``/`` returns the names of the headers.
 """
@@ -20,7 +20,7 @@ from wsgiref.simple_server import WSGIServer, make_server
 from chora_manifest_client import ManifestClient
 
 EVENT = b"data: 1\n\n"
-EVENT_COUNTS = {"/answer": 40, "/ticker?once": 1}
+EVENT_COUNTS = {"/answer": 1, "/ticker?once": 1}
 cleaned_up = threading.Event()
 
 
@@ -30,10 +30,14 @@ def events_of(path: str) -> Iterator[bytes]:
     yield b"data: done\n\n"
 
 
+def pause_after(path: str, event: bytes) -> float:
+    return 6 if (path, event) == ("/answer", EVENT) else 0.1
+
+
 def answer(path: str) -> Iterator[bytes]:
     for event in events_of(path):
         yield event
-        time.sleep(0.1)
+        time.sleep(pause_after(path, event))
 
 
 def wsgi(environ: Any, start_response: Any) -> Iterator[bytes]:
@@ -97,7 +101,7 @@ async def asgi(scope: Any, receive: Any, send: Any) -> None:
             if disconnect.done():
                 break
             await send({"type": "http.response.body", "body": event, "more_body": True})
-            await asyncio.sleep(0.1)
+            await asyncio.sleep(pause_after(scope["path"], event))
         await send({"type": "http.response.body"})
         return
     elif scope["path"] in ("/events", "/shielded"):

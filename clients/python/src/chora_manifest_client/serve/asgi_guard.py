@@ -80,10 +80,12 @@ class AsgiGuard:
                 headers = list(message.get("headers", ()))
                 content_type = next((value for name, value in headers if name.lower() == b"content-type"), b"")
                 exchange.work = work_of(method, content_type.decode("latin-1"))
+                if exchange.work is Work.EVENT_STREAM:
+                    exchange.note_headers([name.decode("latin-1") for name, _ in exchange.scope["headers"]])
                 if self._arrivals.is_stopping:
                     headers = [*(each for each in headers if each[0].lower() != b"connection"), (b"connection", b"close")]
                 message = {**message, "headers": headers}
-            if exchange.work is Work.ENDLESS_STREAM:
+            if exchange.work is Work.EVENT_STREAM:
                 exchange.note_event()
             is_last = message["type"] == "http.response.body" and not message.get("more_body")
             if is_last:

@@ -10,7 +10,7 @@ import re
 from typing import Hashable, Sequence, Set
 
 from ..recent_map import RecentMap
-from .open_work import Grace, OpenWork
+from .open_work import Grace, OpenWork, Work
 
 #: A server remembers at least half of this many routes.
 _MAX_ROUTES = 200
@@ -28,11 +28,15 @@ class Feeds:
         if work.has_sent_events and not work.has_lost_caller:
             self._finite_routes.set(_guess_route(work), True)
 
-    def find(self, open_work: Sequence[OpenWork]) -> Set[Hashable]:
-        """Returns the URLs of live feeds. A busy feed always has young subscribers too, so each stream's age cannot decide."""
+    def find(self, open_work: Sequence[OpenWork]) -> Set[OpenWork]:
+        """Returns the streams of events that are taken for live feeds."""
         oldest_at = self._grace.oldest_stream_at
-        old = [each for each in open_work if each.is_sending and each.arrived_at < oldest_at]
-        return {each.url for each in old if not self._finite_routes.get(_guess_route(each))}
+        streams = [each for each in open_work if each.work is Work.EVENT_STREAM]
+        silent = {each for each in streams if max(each.arrived_at, each.sent_at) < oldest_at}
+        # A busy feed always has young subscribers too, so an old stream that still sends decides for its whole URL.
+        old = [each for each in streams if each.arrived_at < oldest_at and each not in silent]
+        urls = {each.url for each in old if not self._finite_routes.get(_guess_route(each))}
+        return {each for each in streams if each in silent or each.url in urls or each.is_mcp_feed}
 
 
 def _guess_route(work: OpenWork) -> Hashable:

@@ -49,7 +49,9 @@ def guarded_handler(
     def expect_content(handler: Any, content_type: str) -> None:
         state, write = state_of(handler), handler.wfile.write
         state.work = work_of(handler.command, content_type)
-        if state.work is not Work.ENDLESS_STREAM or state.are_writes_noted:
+        if state.work is Work.EVENT_STREAM:
+            state.note_headers(handler.headers)
+        if state.work is not Work.EVENT_STREAM or state.are_writes_noted:
             return
 
         def noting(data: bytes) -> Any:

@@ -156,12 +156,12 @@ class SocketServerControl:
         while self._open(Work.REQUEST, Work.FINITE_STREAM, Work.ENDLESS_STREAM) and time.monotonic() < until:
             time.sleep(_POLL_SECONDS)
         self._cut(self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM))
-        if self._open(Work.SENDING_STREAM):
+        if self._open(Work.EVENT_STREAM):
             threading.Thread(target=self._finish_streams, name="manifest-serve-streams", daemon=False).start()
 
     def _finish_streams(self) -> None:
-        """Keeps the process alive for the streams that still send, while the program goes on to its clean-up."""
-        while self._open(Work.SENDING_STREAM) and not self._grace.is_over:
+        """Keeps the process alive for the streams that may still end, while the program goes on to its clean-up."""
+        while self._open(Work.EVENT_STREAM) and not self._grace.is_over:
             time.sleep(_POLL_SECONDS)
             self._cut(self._open(Work.ENDLESS_STREAM))
         self._cut(self._open(*STREAMS))

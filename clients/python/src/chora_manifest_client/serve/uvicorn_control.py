@@ -94,7 +94,7 @@ class UvicornControl:
                 self._in_loop(functools.partial(self._cancel, streams))
                 if not self._ended.wait(REACTION_SECONDS):
                     self._in_loop(functools.partial(self._abandon, streams))
-            elif self._open(Work.SENDING_STREAM) and Work.SENDING_STREAM not in self._grace.awaited_work:
+            elif self._open(Work.EVENT_STREAM) and Work.EVENT_STREAM not in self._grace.awaited_work:
                 self._in_loop(self._begin_clean_up)
 
     def cut_streams(self) -> bool:
