@@ -319,7 +319,7 @@ class Lookups(unittest.TestCase):
         first.end("connection")
         gc.collect()
         with mock.patch.object(self.client, "_request_instances", side_effect=AssertionError):
-            known = begin()._balancer.targets[first.target.record["id"]]
+            known = begin().balancer.targets[first.target.record["id"]]
         self.assertTrue(known.breaker.is_tripped)
         self.assertCountEqual([self.begin().target.address for _ in range(2)], ["http://a2", "http://b2"])
 

@@ -8,7 +8,7 @@ import { queryCopy } from '../calls/arguments.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
-import { Balancer, type BalancerSettings } from './balancer.ts';
+import { Balancer, type BalancerSettings, type Target } from './balancer.ts';
 import {
   FollowedServices,
   type FollowingClient,
@@ -16,6 +16,7 @@ import {
   type Selection,
   servicesInView,
 } from './followed-services.ts';
+import { isLost } from './lost-instances.ts';
 import { reporterOf } from './reporting-client.ts';
 import { Rereading, readMs } from './rereading.ts';
 import { ReturnedRedirects } from './returned-redirects.ts';
@@ -68,6 +69,18 @@ export class CalledService {
     if (!view) return;
     const records = await unlessAborted(this.#rereading.read(view, this.#selection.name), signal);
     if (records) this.balancer.update(records);
+  }
+
+  /** Gives the balancer the current instances, and returns whether the registry has found this one unhealthy or expired. */
+  hasLost(target: Target): boolean {
+    try {
+      void this.update(undefined)?.catch(() => {});
+    } catch {
+      // A view that is closed or outdated says nothing about the instance.
+      return false;
+    }
+    const view = this.#source.viewOf(this.#selection);
+    return view !== undefined && isLost(target, this.balancer, view.calls);
   }
 
   /** Lets the client follow the service without the filter too. Only the first calls wait, in case the registry is down. */

@@ -50,7 +50,7 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
   for (let isFirst = true; ; isFirst = false) {
     const { target } = call;
     const url = call.url(named.pathname, named.search.slice(1));
-    const attempt = new FetchAttempt(url, attemptOptions(init, headers, target, stream));
+    const attempt = new FetchAttempt(url, attemptOptions(init, headers, target, stream), questionFor(call, service));
     let response: Response;
     try {
       response = await attempt.send(send, limitMs);
@@ -69,6 +69,11 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
     if (!isRefused || (await continuesAfter('misdirected'))) continue;
     throw failure(networkError(`${new URL(url).host} no longer serves ${target.mark}.`, 'ECONNREFUSED'), init, stream);
   }
+}
+
+/** Returns the function that says whether a waiting attempt must leave a frozen instance. */
+function questionFor(call: BalancedCall, service: CalledService): (() => boolean) | undefined {
+  return call.isSafe ? () => service.hasLost(call.target) && call.mayMoveOn : undefined;
 }
 
 function nameLocation(service: CalledService, response: Response, hop: Hop, requested: string, target: Target): void {

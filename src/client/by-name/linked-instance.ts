@@ -51,9 +51,14 @@ export class LinkedInstance {
     return substitute;
   }
 
+  /** Whether the call may go on by name after this instance has seen it. */
+  get mayLeave(): boolean {
+    return this.#stage !== 'final';
+  }
+
   /** Notes that an attempt at this instance has failed, and returns whether the call may go on by name. */
   leavesAfter(outcome: Outcome): boolean {
-    const mayLeave = isUnseen(outcome) || this.#stage !== 'final';
+    const mayLeave = isUnseen(outcome) || this.mayLeave;
     this.#stage = mayLeave && isUnserved(outcome) ? 'failed' : 'final';
     return mayLeave;
   }

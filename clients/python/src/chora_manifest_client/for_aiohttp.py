@@ -25,6 +25,7 @@ from .by_name.outcomes import SHORTAGES, UNSEEN, Outcome
 from .by_name.shortages import describe_shortage
 from .by_name.stalls import get_stall_detector
 from .by_name.target import Target, has_location
+from .by_name.waits import TaskWait
 from .by_name.witness import ReportAs
 from .served_as import SERVICE_HEADER
 
@@ -94,8 +95,10 @@ class ServiceMiddleware:
                 else:
                     headers.popall(SERVICE_HEADER, None)
                 began_at = stalls.loop.time()
+                call.is_final = is_stream
                 try:
-                    response = await handler(request)
+                    with self._services.watch(call, TaskWait, aiohttp.SocketTimeoutError):
+                        response = await handler(request)
                 except Exception as error:
                     outcome = _classify(error, target)
                     # The library reads the body as soon as it has a connection.
@@ -111,7 +114,6 @@ class ServiceMiddleware:
                     if isinstance(error, _REPEATED_BY_SESSION) and not isinstance(error, aiohttp.ClientConnectorError):
                         raise aiohttp.ClientConnectionError(str(error)) from error
                     raise
-                call.is_final = is_stream
                 outcome = classify_response(target, response.status, response.headers)
                 repeats = call.repeats_after(outcome, response.headers)
                 if not repeats and outcome != "misdirected":

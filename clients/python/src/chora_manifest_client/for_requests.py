@@ -30,6 +30,7 @@ from .by_name.outcomes import SHORTAGES, Outcome
 from .by_name.shortages import describe_shortage
 from .by_name.target import Target, has_location
 from .by_name.upload import PIECE_BYTES, Upload
+from .by_name.waits import ThreadWait
 from .by_name.witness import ReportAs
 from .served_as import SERVICE_HEADER
 
@@ -100,7 +101,8 @@ class ServiceAdapter(HTTPAdapter):
                 if target.mark:
                     attempt.headers[SERVICE_HEADER] = target.mark
                 try:
-                    response = super().send(attempt, stream, timeout, verify, cert, {})
+                    with self._services.watch(call, ThreadWait, requests.ReadTimeout):
+                        response = super().send(attempt, stream, timeout, verify, cert, {})
                 except requests.RequestException as error:
                     outcome = "cancelled" if getattr(attempt.body, "has_failed", False) else _classify(error, target)
                     if call.repeats_after(outcome) or self._services.resumes(call):

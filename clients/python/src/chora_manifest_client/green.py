@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from typing import Callable
+from typing import Any, Callable
 
 
 def is_patched(module: str) -> bool:
@@ -15,6 +15,11 @@ def is_patched(module: str) -> bool:
 def is_in_event_loop() -> bool:
     """Whether the caller runs in gevent's event loop, where nothing may block. Signal handlers usually run there."""
     return is_patched("socket") and isinstance(sys.modules["gevent"].getcurrent(), sys.modules["gevent.hub"].Hub)
+
+
+def current() -> Any:
+    """Returns the running greenlet if threads are greenlets, and otherwise ``None``."""
+    return sys.modules["gevent"].getcurrent() if is_patched("threading") else None
 
 
 def spawn(task: Callable[[], None]) -> None:

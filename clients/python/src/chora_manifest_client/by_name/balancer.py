@@ -103,6 +103,11 @@ class Balancer:
         best = _least_busy(self._in_own_zone(_preferred(shortlist, _is_available)))
         return in_turn if in_turn in best else self._substitute_among(best)
 
+    def has_another(self, was_tried: Condition) -> bool:
+        """Returns whether a call could continue at an instance that has no pause, and is not unhealthy in the registry."""
+        working = (each for each in self._candidates if each.record["status"] != "unhealthy" and not each.breaker.is_paused())
+        return not all(map(was_tried, working))
+
     def choose_another(self, was_tried: Condition) -> Optional[Target]:
         """Returns the instance for a further attempt of a call, or ``None`` if the call has tried all of them."""
         shortlist = self._shortlist(self._candidates, lambda each: not was_tried(each) and not each.breaker.is_tripped)

@@ -60,7 +60,7 @@ class Call:
         """
         self._request = f"{method} {path}?{query}"
         #: Whether the request may be sent again although an instance may have seen it.
-        self._is_safe = method in _SAFE_METHODS or has_idempotency_key
+        self.is_safe = method in _SAFE_METHODS or has_idempotency_key
         with balancer.lock:
             #: The instance that has issued the session. Another instance's 404 would make the caller give the session up.
             self._owner = balancer.owner_of(session) if session else None
@@ -78,7 +78,7 @@ class Call:
         self.target = target
         self.path = path
         self.query = query
-        self._balancer = balancer
+        self.balancer = balancer
         self._is_open = True
 
     def repeats_after(self, outcome: Outcome, headers: Optional[Mapping[str, str]] = None) -> bool:
@@ -89,7 +89,7 @@ class Call:
         """
         self._may_resume = False
         if outcome in _REPEATABLE and self._may_repeat(outcome):
-            with self._balancer.lock:
+            with self.balancer.lock:
                 if self._continues_after(outcome):
                     return True
         else:
@@ -105,6 +105,18 @@ class Call:
         self._has_stalled = True
         return True
 
+    def may_move_on(self) -> bool:
+        """Returns whether the call would continue at a working instance if its current attempt timed out now."""
+        target, linked = self.target, self._linked
+        if not self._may_repeat("timeout") or target is self._owner or self.balancer.budget.is_empty:
+            return False
+        if linked and linked.is_same(target) and not linked.may_leave:
+            return False
+        seen = sum(each not in UNSEEN for _, each in self._attempts)
+        if seen + 1 >= _MAX_ATTEMPTS or len(self._attempts) + 1 >= _MAX_ATTEMPTS_WITH_UNSEEN:
+            return False
+        return self.balancer.has_another(lambda other: other.address == target.address or self._was_tried(other))
+
     @property
     def may_resume(self) -> bool:
         """Whether the call has ended only for want of an instance, so that a newer list of instances could save it."""
@@ -112,7 +124,7 @@ class Call:
 
     def resumes(self) -> bool:
         """Begins another attempt of a call that ``may_resume``, if its instances have been replaced. Returns whether it has."""
-        balancer = self._balancer
+        balancer = self.balancer
         with balancer.lock:
             # More attempts than usual are justified only if some went to instances that had gone already.
             has_gone = not all(balancer.lists(target) for target, _ in self._attempts)
@@ -130,7 +142,7 @@ class Call:
         if not self._is_open:
             return
         self._is_open = False
-        balancer = self._balancer
+        balancer = self.balancer
         with balancer.lock:
             self.target.breaker.in_flight -= 1
             if outcome == "cancelled":
@@ -150,7 +162,7 @@ class Call:
                 balancer.budget.take()
 
     def _may_repeat(self, outcome: Outcome) -> bool:
-        return (outcome in UNSEEN or (outcome in UNSERVED and self._is_safe)) and not self.is_final
+        return (outcome in UNSEEN or (outcome in UNSERVED and self.is_safe)) and not self.is_final
 
     def _continues_after(self, outcome: Outcome) -> bool:
         target = self._next_after(outcome)
@@ -162,7 +174,7 @@ class Call:
             return False
         # An unseen request has caused no load. Tests of a paused instance are rare, and must not cost the caller a call.
         self._is_on_budget = outcome in UNSERVED and not (was_test and not target.breaker.is_tripped)
-        if self._is_on_budget and self._balancer.budget.is_empty:
+        if self._is_on_budget and self.balancer.budget.is_empty:
             return False
         self.target, self._is_open = target, True
         target.breaker.in_flight += 1
@@ -172,7 +184,7 @@ class Call:
         location = headers.get("location") if outcome in REDIRECTS else None
         if self.is_final or linked.is_same(self.target) or not linked.returns_after(outcome, location):
             return False
-        with self._balancer.lock:
+        with self.balancer.lock:
             # The way back ignores the budget, because the caller would otherwise get a 404 for a result that exists.
             self.target, self._is_open, self._is_on_budget = linked.target, True, False
             linked.target.breaker.in_flight += 1
@@ -187,7 +199,7 @@ class Call:
         seen = sum(each not in UNSEEN for _, each in self._attempts)
         if seen >= _MAX_ATTEMPTS:
             return None
-        target = self._balancer.choose_another(self._was_tried) if len(self._attempts) < _MAX_ATTEMPTS_WITH_UNSEEN else None
+        target = self.balancer.choose_another(self._was_tried) if len(self._attempts) < _MAX_ATTEMPTS_WITH_UNSEEN else None
         if target and (len(self._attempts) < _MAX_ATTEMPTS or not target.breaker.is_tripped):
             return target
         self._may_resume = outcome not in SHORTAGES
@@ -209,7 +221,7 @@ class Call:
         So if no other instance is left, a safe request goes once more to the same one, and the first attempt does not count
         against it.
         """
-        if outcome != "reset" or self._has_reconnected or self.target.breaker.is_tripped or self._balancer.budget.is_empty:
+        if outcome != "reset" or self._has_reconnected or self.target.breaker.is_tripped or self.balancer.budget.is_empty:
             return False
         self._has_reconnected = self._is_on_budget = True
         return True

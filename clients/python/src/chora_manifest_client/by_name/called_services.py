@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import functools
 import os
-from contextlib import suppress
-from typing import Any, Iterable, List, Mapping, NoReturn, Optional, Sequence, Type, Union
+from contextlib import nullcontext, suppress
+from typing import Any, ContextManager, Iterable, List, Mapping, NoReturn, Optional, Sequence, Type, Union
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from .. import arguments, fork_safety
@@ -19,10 +20,12 @@ from ..viewed_service import Records
 from .addresses import Link
 from .balancer import Balancer
 from .call import Call, no_instance
+from .lost_instances import is_lost
 from .paths import resolve_dots
 from .redirects import end_redirect, followed_redirect, note_redirect
 from .shared import CalledService, cache_of, group_of
 from .target import Target, normalize_origin
+from .waits import Wait
 from .witness import ReportAs, reporter_of
 
 Registry = Union[CachedRegistry, ManifestClient]
@@ -88,6 +91,19 @@ class CalledServices:
             if service and not service.balancer.targets:
                 await service.rereading.read_async(self._cache)
         return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
+
+    def watch(self, call: Call, kind: Type[Wait], timeout_error: Type[Exception]) -> ContextManager[None]:
+        """Surrounds an attempt. The block raises ``timeout_error`` if the call must leave a frozen instance."""
+        if not call.is_safe:
+            return nullcontext()
+        return kind(self._group.watchdog, functools.partial(self._must_move_on, call), timeout_error)
+
+    def _must_move_on(self, call: Call) -> bool:
+        try:
+            call.balancer.update(self._cache._read(self._named(call.balancer.name).question))
+            return call.may_move_on() and is_lost(call.target, call.balancer, self._client)
+        except ManifestError:
+            return False  # An outage of the registry says nothing about the instance.
 
     def resumes(self, call: Call) -> bool:
         """Reads the instances again if a call has run out of them. Returns whether another attempt has begun."""

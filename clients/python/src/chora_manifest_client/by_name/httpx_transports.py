@@ -16,6 +16,7 @@ from .shortages import describe_shortage
 from .stalls import get_stall_detector
 from .target import Target, has_location
 from .upload import PIECE_BYTES, Upload
+from .waits import TaskWait, ThreadWait
 from .witness import ReportAs
 
 _SERVICE_HEADER = SERVICE_HEADER.encode("ascii")
@@ -146,7 +147,8 @@ class SyncTransport(_Transport):
             while True:
                 try:
                     attempt = self._attempt(call, request, authority, body)
-                    response = self._transport.handle_request(attempt)
+                    with self._services.watch(call, ThreadWait, self._library.ReadTimeout):
+                        response = self._transport.handle_request(attempt)
                 except Exception as error:
                     outcome = self._classify(error, call, body)
                     if call.repeats_after(outcome) or self._services.resumes(call):
@@ -181,7 +183,8 @@ class AsyncTransport(_Transport):
                 began_at = stalls.loop.time()
                 try:
                     attempt = self._attempt(call, request, authority, body)
-                    response = await self._transport.handle_async_request(attempt)
+                    with self._services.watch(call, TaskWait, self._library.ReadTimeout):
+                        response = await self._transport.handle_async_request(attempt)
                 except Exception as error:
                     outcome = self._classify(error, call, body)
                     if stalls.repeats_after(call, outcome, began_at) or await self._services.resumes_async(call):

@@ -45,9 +45,14 @@ class LinkedInstance:
         self._stage = "skipped"
         return substitute
 
+    @property
+    def may_leave(self) -> bool:
+        """Whether the call may go on by name after this instance has seen it."""
+        return self._stage != "final"
+
     def leaves_after(self, outcome: Outcome) -> bool:
         """Notes that an attempt at this instance has failed, and returns whether the call may go on by name."""
-        may_leave = outcome in UNSEEN or self._stage != "final"
+        may_leave = outcome in UNSEEN or self.may_leave
         self._stage = "failed" if may_leave and outcome in UNSERVED else "final"
         return may_leave
 

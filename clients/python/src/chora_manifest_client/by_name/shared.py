@@ -14,6 +14,7 @@ from .addresses import Addresses
 from .balancer import Balancer, Settings
 from .reporter import Reporter
 from .rereading import Rereading
+from .waits import Watchdog
 
 #: The pauses and sessions of at least half of this many services are remembered. An open call keeps its balancer.
 _MAX_BALANCERS = 2_000
@@ -45,6 +46,7 @@ class Group:
         """A child has none of its parent's open calls, and a thread of the parent may have held the lock of a balancer."""
         #: The key is the name of the service, or the question if that has filters.
         self.services: RecentMap[CalledService] = RecentMap(_MAX_BALANCERS)
+        self.watchdog = Watchdog()
 
     def add(self, name: str, question: _Question) -> CalledService:
         key = question if question.filters else name
