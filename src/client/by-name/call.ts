@@ -139,6 +139,21 @@ export class BalancedCall {
     return undefined;
   }
 
+  /** Whether the request may be sent again although an instance may have seen it. */
+  get isSafe(): boolean {
+    return this.#isSafe;
+  }
+
+  /** Whether the call would continue at a working instance if its current attempt timed out now. */
+  get mayMoveOn(): boolean {
+    const [target, attempts] = [this.#target, this.#attempts];
+    if (!this.#isSafe || this.#isBodyUsed?.() || target === this.#owner || this.#balancer.budget.isEmpty) return false;
+    if (this.#linked?.is(target) && !this.#linked.mayLeave) return false;
+    const seen = attempts.filter(({ outcome }) => !isUnseen(outcome)).length;
+    if (seen + 1 >= maxAttempts || attempts.length + 1 >= maxAttemptsWithUnseen) return false;
+    return this.#balancer.hasAnother((other) => other.address === target.address || this.#wasTried(other));
+  }
+
   /** Whether the call has ended only for want of an instance, so that a newer list of instances could save it. */
   get mayResume(): boolean {
     return this.#mayResume && !this.#hasResumed && !this.#isBodyUsed?.();
