@@ -33,7 +33,7 @@ const meanings: Readonly<Record<ExitCode, string>> = {
   6: 'timed out (wait, drain --wait)',
   7: 'the lock was not acquired (lock)',
   8: 'the lock was lost (lock)',
-  9: 'refused, because too few instances would remain (drain)',
+  9: 'refused, because too few instances or members would remain (drain)',
   10: 'the command after -- has failed (drain)',
   11: 'the instance or node is not up again in time (drain)',
 };

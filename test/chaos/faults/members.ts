@@ -55,7 +55,8 @@ export const memberFaults: readonly Fault[] = [
   fault('replace-lost-member', 'process', (scene) => replaceMember(scene, true)),
   fault('drain-leader', 'process', async ({ cluster: { processes } }) => {
     const id = nameOf(await processes.leader());
-    await memberCommand(processes, 'drain', id);
+    // The member keeps running, so its drain need not wait until the other faults have healed.
+    await memberCommand(processes, 'drain', id, '--force');
     return {
       what: `${id}, which led`,
       heal: async () => {

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
 import { initialMembership } from '../../../consensus/raft/membership.ts';
 import { parseAddress } from '../../../consensus/transport/address.ts';
@@ -14,6 +13,7 @@ import { finding } from '../../../shared/model/advice/sentences.ts';
 import { type MemberRole, memberRoles } from '../../../shared/model/member-role.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
+import { drainMember, type MemberDrainFlags } from '../../cluster/member-drain.ts';
 import {
   chooseBestView,
   isFromRemovedMember,
@@ -146,12 +146,17 @@ ${secretHelp}`);
     'drain',
     'prepare a member for maintenance',
     'The member hands over the leadership and reports that it is not ready, so load balancers use the other members. It still ' +
-      'votes, and serves the clients that call it. A restart of the member ends the draining.',
+      'votes, and serves the clients that call it. A restart of the member ends the draining. The command ' +
+      `refuses with exit code ${exitCodes.tooFewInstances} if the cluster needs the member, or if the member could not start again.`,
     'node-2 ',
   )
     .argument(...memberArgument)
     .option('--undo', 'end the draining')
-    .action(async (id: string, flags: OperatorFlags & { readonly undo?: boolean }) => io.write(await drain(id, flags)));
+    .option('--force', 'drain the member even if it must not be stopped')
+    .action(async (id: string, flags: MemberDrainFlags) => {
+      const views = await viewsOf(flags, maxWaitMs);
+      io.write(await drainMember(id, findCluster(views, flags.url), views, flags));
+    });
 
   add(
     'transfer-leader',
@@ -235,44 +240,6 @@ function findCluster(views: readonly StatusView[], url: string): ClusterStatus {
     exitCodes.unavailable,
     'give the address of another member in --url',
   );
-}
-
-async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
-  const views = await viewsOf(flags, maxWaitMs);
-  const status = findCluster(views, flags.url);
-  const known = status.members.find((member) => member.id === id);
-  if (!known) {
-    const ids = status.members.map((member) => member.id).join(', ');
-    throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
-  }
-  const view = (await survey(views, flags, maxWaitMs)).verified.find((each) => each.status?.node === id);
-  if (!view?.status) {
-    throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
-  }
-  const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
-  await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
-  if (flags.undo) return `${id} is no longer drained.\n`;
-  if (has(findingsOf(view.status), 'missing-files', id)) {
-    return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
-  }
-  // The status is read again, because a hanging member delays this command by seconds, and may not have counted as
-  // failed in the first status.
-  const now = status.failures_tolerated === 0 ? status : await settledStatus(view);
-  if (!now) return `${id} is drained. Before you stop it, check that "chora-manifest status" tolerates a failure.\n`;
-  const isNeeded = known.voter && now.failures_tolerated === 0;
-  return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
-}
-
-/**
- * Polls the status until a failure is tolerated, for at most `maxWaitMs`. Just after a change of leader, a member
- * briefly reports that no failure is tolerated.
- */
-async function settledStatus({ address, member, options }: StatusView): Promise<StatusView['status']> {
-  const untilMs = performance.now() + maxWaitMs;
-  for (; ; await delay(100)) {
-    const { status } = await viewOf(address, member, options);
-    if (status?.failures_tolerated !== 0 || performance.now() > untilMs) return status;
-  }
 }
 
 /**

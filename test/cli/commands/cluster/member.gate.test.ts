@@ -246,49 +246,69 @@ test('a member without a leader is asked after those that have one', async () =>
   expect([code, waiting.requests.map(({ method }) => method)]).toEqual([0, ['GET', 'GET']]);
 });
 
-test.each([
-  [0, null, 'node-2 is drained. Do not stop it yet: the cluster tolerates no failure.\n'],
-  [1, null, 'node-2 is drained. You can stop it now.\n'],
-  [1, 'node-20', 'node-2 is drained. You can stop it now.\n'],
-  [
-    1,
-    'node-2',
-    'node-2 is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n',
-  ],
-])(
-  'drain asks the member itself and reports whether it can stop (%i tolerated, files missing at %s)',
-  async (tolerated, damaged, text) => {
-    const advice = damaged ? advising('Files are missing.', { code: 'missing-files', members: [damaged] }) : {};
-    const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
-    const start = (node: string) =>
-      ScriptedMember.start(() => ({
-        body: statusOf('node-3', { node, members, ...advice, failures_tolerated: tolerated }),
-      }));
-    const both = await Promise.all([start('node-1'), start('node-2')]);
-    const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
-    await Promise.all(both.map((each) => each.stop()));
-    const methods = both.map(({ requests }) => requests.map(({ method }) => method).join());
-    expect([out, ...methods]).toEqual([text, 'GET', expect.stringMatching(/^GET,PUT(,GET)?$/)]);
-  },
-);
+/** Drains node-2, which the status describes with `own`. The result has the writes that node-1 and node-2 have got. */
+async function drainSecond(status: object, own: object, ...flags: readonly string[]) {
+  const members = statusOf().members.map((each) => ({
+    ...each,
+    ...{ reachable: true, rest_address: '' },
+    ...(each.id === 'node-2' && own),
+  }));
+  const start = (node: string) =>
+    ScriptedMember.start(() => ({ body: statusOf('node-3', { node, members, ...status }) }));
+  const both = await Promise.all([start('node-1'), start('node-2')]);
+  const result = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','), ...flags);
+  await Promise.all(both.map((each) => each.stop()));
+  return { ...result, writes: both.map(writesOf) };
+}
+
+const writesOf = ({ requests }: ScriptedMember) =>
+  requests.flatMap(({ method }) => (method === 'GET' ? [] : method)).join();
+
+const withoutFiles = (id: string) => ({
+  failures_tolerated: 1,
+  ...advising('Files are missing.', { code: 'missing-files', members: [id] }),
+});
 
 test.each([
-  [
-    'another voter fails',
-    { body: statusOf('node-3', { node: 'node-2', failures_tolerated: 0 }) },
-    'Do not stop it yet',
-  ],
-  ['its status fails', refusal, 'Before you stop it, check'],
-])('drain does not allow the stop if %s meanwhile', async (_, later, text) => {
+  ['a voter that the cluster can spare', { failures_tolerated: 1 }, {}],
+  ['a voter while another member lacks files', withoutFiles('node-20'), {}],
+  ['a standby while no failure is tolerated', { failures_tolerated: 0 }, { voter: false, member_role: 'standby' }],
+  ['a replica while no failure is tolerated', { failures_tolerated: 0 }, { voter: false, member_role: 'replica' }],
+])('drain asks the member itself, and allows the stop of %s', async (_title, status, own) => {
+  const out = 'node-2 is drained. You can stop it now.\n';
+  expect(await drainSecond(status, own)).toEqual({ code: 0, out, err: '', writes: ['', 'PUT'] });
+});
+
+test.each([
+  ['the cluster tolerates no failure', { failures_tolerated: 0 }],
+  ['it could not start again', withoutFiles('node-2')],
+])('drain needs --force for a member that must not stop because %s', async (cause, status) => {
+  const [refused, forced] = await Promise.all([drainSecond(status, {}), drainSecond(status, {}, '--force')]);
+  expect(refused).toEqual({ code: 9, out: '', err: expect.stringContaining(cause), writes: ['', ''] });
+  expect(forced).toMatchObject({ code: 0, out: `node-2 is drained. Do not stop it: ${cause}.\n`, writes: ['', 'PUT'] });
+});
+
+test.each([
+  ['another voter fails', { body: statusOf('node-3', { node: 'node-2', failures_tolerated: 0 }) }, 'tolerates no'],
+  ['its status fails', refusal, 'has not confirmed'],
+])('drain is undone and refused if %s meanwhile', async (_, later, text) => {
   let response: typeof later = { body: statusOf('node-3', { node: 'node-2', failures_tolerated: 1 }) };
+  const first = response;
   const drained = await ScriptedMember.start(({ method }) => {
-    const now = response;
     if (method === 'PUT') response = later;
-    return now;
+    return method === 'GET' ? response : first;
   });
-  const { out } = await member(secret, 'drain', 'node-2', '--url', drained.url);
+  const { code, err } = await member(secret, 'drain', 'node-2', '--url', drained.url);
   await drained.stop();
-  expect(out).toContain(`node-2 is drained. ${text}`);
+  expect([code, err, writesOf(drained)]).toEqual([9, expect.stringContaining(text), 'PUT,DELETE']);
+});
+
+test('drain ends with 9 if the member itself refuses', async () => {
+  const body = statusOf('node-3', { node: 'node-2', failures_tolerated: 1 });
+  const needed = await ScriptedMember.start(({ method }) => (method === 'PUT' ? refusal : { body }));
+  const { code, err } = await member(secret, 'drain', 'node-2', '--url', needed.url);
+  await needed.stop();
+  expect([code, err]).toEqual([9, expect.stringContaining('The cluster would stop.')]);
 });
 
 test('drain allows the stop if no failure is tolerated only for a moment after the change of leader', async () => {
