@@ -8,6 +8,7 @@
 import { parseDay } from './fleet/day.ts';
 import { live } from './fleet/live.ts';
 import { randomDay } from './fleet/random-day.ts';
+import { randomDayWithDefaults } from './fleet/random-defaults.ts';
 import { randomSecondDay } from './fleet/random-second-day.ts';
 import { randomThirdDay } from './fleet/random-third-day.ts';
 import { randomUnchangedDay } from './fleet/random-unchanged.ts';
@@ -24,9 +25,10 @@ export class FleetRun {
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, { promises }: Scenario) {
     this.#world = world;
-    this.#days = [randomDay, randomSecondDay, randomThirdDay, randomUnchangedDay].flatMap(
+    const days = [randomDay, randomSecondDay, randomThirdDay, randomUnchangedDay].flatMap(
       (write) => write(random) ?? [],
     );
+    this.#days = days.concat(randomDayWithDefaults(random, days) ?? []);
     this.#promises = promises;
   }
 

@@ -8,7 +8,7 @@ import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import type { ServiceReport } from './service-report.ts';
-import type { TargetContext, TargetReading } from './target.ts';
+import type { Sighting, TargetContext, TargetReading } from './target.ts';
 
 /** An alarm needs two successive reports, which arrive within this time after an instance has got traffic. */
 const firstAlarmMs = currentMs;
@@ -16,12 +16,12 @@ const firstAlarmMs = currentMs;
 /** A member that has started has its alarms again after this time, which allows for one lost report. */
 const relearnMs = firstAlarmMs + reportEveryMs;
 
-/** No watch reports the end of an alarm, so a waiting run asks again after this many seconds. */
-const lookSeconds = 5;
+/** No watch reports the end of an alarm or the opening of a port, so a waiting run asks again after this many seconds. */
+export const lookSeconds = 5;
 
 /** Counts the instances that would remain, as if those in `ignored` were not listed. */
 export function countWithout(
-  { record, instances, ids }: TargetReading,
+  { record, instances, ids }: Sighting,
   ignored: readonly string[],
   requested: number | undefined,
 ): Shortfall {
@@ -55,7 +55,7 @@ export class CallerGuard {
 
   /** Counts the instances that would remain, without those that fail their callers. */
   count(seen: TargetReading, report: ServiceReport, alsoIgnored: readonly string[] = []): Shortfall {
-    const count = countWithout(seen, [...report.failing, ...alsoIgnored], this.#context.request.min_up);
+    const count = countWithout(seen, [...report.failing, ...alsoIgnored], seen.minUp);
     const counting_total = Math.max(0, count.counting_total - report.unnamedFailing);
     return { ...count, counting: count.counting.slice(0, counting_total), counting_total, retry_in: lookSeconds };
   }

@@ -1,10 +1,10 @@
+import { impliedMinimum } from '../../shared/model/drains/implied-minimum.ts';
 import { shortfallIn, tooFewInstances } from '../../shared/model/drains/refusal.ts';
 import type { MaintenanceResult } from '../../shared/model/results.ts';
 import { isCrashReason, readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf, spelledLike } from '../../shared/replicated/drains/guard.ts';
 import { workersOf } from '../../shared/replicated/drains/servers.ts';
 import { shortFailureOf } from '../../shared/replicated/drains/short-failures.ts';
-import { isPreview } from '../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
@@ -12,6 +12,7 @@ import type { InstanceRecord, MaintenanceUpdate } from '../../shared/replicated/
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { FollowedProcess, type FoundProcess, type Look } from './followed-process.ts';
 import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
+import { findPeers, judgeMinimum } from './minimum.ts';
 import type { DrainContext } from './progress.ts';
 import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
@@ -39,14 +40,23 @@ import {
   type TargetReading,
   wouldBeRefused,
 } from './target.ts';
-import { describeUncheckedMinimum } from './unchecked-minimum.ts';
 
 /** A command that has failed does not wait longer than this to describe the instance. */
 const lastLookMs = 2_000;
 
-/** Returns the minimum that applies to the drain of one instance, or 0. */
-function minimumFor(instances: readonly InstanceRecord[], own: InstanceRecord, { min_up = 0 }: DrainRequest): number {
+/** Returns the minimum that the request states or that the service declares, or 0. */
+function statedMinimumOf(
+  instances: readonly InstanceRecord[],
+  own: InstanceRecord,
+  { min_up = 0 }: DrainRequest,
+): number {
   return Math.max(min_up, minimumOf(spelledLike(own, instances), environmentOf(own)));
+}
+
+/** Returns the minimum for the restart of a listed instance, or 0. */
+function minimumFor(instances: readonly InstanceRecord[], own: InstanceRecord, request: DrainRequest): number {
+  const hasPeers = findPeers({ record: own, instances, ids: [] }).length > 0;
+  return statedMinimumOf(instances, own, request) || (hasPeers ? impliedMinimum : 0);
 }
 
 /** Drains an instance without a restart. */
@@ -67,7 +77,6 @@ export async function drainInstance(
 /** The restart of one instance. */
 export class InstanceTarget implements RestartTarget {
   readonly run: Run;
-  unguarded: readonly string[] = [];
   #minimumGaps: readonly string[] = [];
   readonly #restart: TargetContext;
   readonly #process: FollowedProcess;
@@ -77,6 +86,8 @@ export class InstanceTarget implements RestartTarget {
   #hadPredecessors = false;
   /** This field says whether the run must end a drain that it has only taken over. */
   #mustReturn = false;
+  /** The run asks for its turn with this `min_up`. */
+  #minUpOfRequest: number | undefined;
 
   constructor(key: InstanceKey, restart: TargetContext) {
     this.#restart = restart;
@@ -132,18 +143,17 @@ export class InstanceTarget implements RestartTarget {
     const lookalikes = own ? findLookalikes(own, instances) : [];
     const others = instances.filter((each) => !lookalikes.includes(each));
     if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, others, request);
-    const seen = this.#readingOf(found);
+    const seen = await this.#readingOf(found);
+    this.#minUpOfRequest = seen ? seen.minUpOfRequest : request.min_up;
     if (seen) {
       await this.#purpose.note(seen);
       await this.#purpose.guardTurn(seen);
     }
-    if (own && !isPreview(environmentOf(own)))
-      this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
-    this.#minimumGaps = own ? describeUncheckedMinimum(own, instances, request) : [];
+    this.#minimumGaps = seen?.warnings ?? [];
     const node = this.#latest && (await this.#nodeOf(this.#latest));
     let revision: number | undefined;
     try {
-      revision = await this.#claim(found);
+      revision = await this.#claim(found, seen);
     } catch (error) {
       if (!hasCode(error, 'service_not_found')) throw error;
       const { hasUnclearSuccessor } = this.#process;
@@ -167,18 +177,22 @@ export class InstanceTarget implements RestartTarget {
     this.#state = { phase: 'waiting', claim };
   }
 
-  #readingOf({ instances, own, removal }: FoundProcess): TargetReading | undefined {
+  async #readingOf({
+    instances,
+    own,
+    removal,
+  }: Look & Pick<Partial<FoundProcess>, 'removal'>): Promise<TargetReading | undefined> {
     const record = this.#latest;
     if (!record) return undefined;
     const ids = [...new Set([record, ...workersOf(record, instances)].map(({ id }) => id))];
-    return { record, instances, removal: own ? undefined : removal, ids };
+    return judgeMinimum({ record, instances, removal: own ? undefined : removal, ids }, this.#restart);
   }
 
   /** Writes the drain, and notes what there is to undo. @returns the revision of the drain */
-  async #claim({ instances, own }: Look): Promise<number> {
+  async #claim({ instances, own }: Look, seen: TargetReading | undefined): Promise<number> {
     const { request } = this.#restart;
     const wasInUse = own !== undefined && !own.draining;
-    const lacksRoom = own && !isGuarded(own) && wouldBeRefused(assumingUp(instances, [own]), [own.id], request);
+    const lacksRoom = own && seen && !isGuarded(own) && this.#lacksRoom(seen, [own]);
     const taken = lacksRoom ? 'failed' : 'spare';
     const revision = await this.#begin().catch((error: unknown) => {
       if (wasInUse && hasCode(error, 'outcome_unknown')) this.#waitWith(taken);
@@ -192,6 +206,11 @@ export class InstanceTarget implements RestartTarget {
     if (this.#latest) refuseSecondId(this.#latest, drained, request);
     if (this.#latest) this.#minimumGaps = [...this.#minimumGaps, ...describeIdInUse(this.#latest, drained)];
     return revision;
+  }
+
+  /** @param assumed the instances that are taken as up */
+  #lacksRoom({ instances, minUp }: TargetReading, assumed: readonly InstanceRecord[]): boolean {
+    return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], { ...this.#restart.request, min_up: minUp });
   }
 
   /** Returns the instances from before the drain, with the ids as drained that the registry has drained together with it. */
@@ -211,7 +230,8 @@ export class InstanceTarget implements RestartTarget {
     const { request } = this.#restart;
     if (request.force || !removals || !this.#latest || (own && own.status !== 'unhealthy')) return;
     const moved = possibleReturnOf(this.#latest, own ? undefined : removal, instances, removals);
-    if (!moved || minimumFor(instances, moved, request) === 0) return;
+    const others = instances.filter(({ id }) => id !== this.#key.id);
+    if (!moved || (statedMinimumOf(instances, moved, request) || minimumFor(others, moved, request)) === 0) return;
     throw new CommandError(
       `${this.label} has stopped, and may have returned as ${moved.id}, which the command would stop without a drain`,
       exitCodes.tooFewInstances,
@@ -222,7 +242,7 @@ export class InstanceTarget implements RestartTarget {
   async #begin(): Promise<number> {
     const { client, request, stayUpMs } = this.#restart;
     const { revision } = await this.run.begin(
-      (update) => client.setMaintenance({ ...this.#key, ...update, ...request }),
+      (update) => client.setMaintenance({ ...this.#key, ...update, ...request, min_up: this.#minUpOfRequest }),
       stayUpMs,
     );
     if (this.#state.phase !== 'waiting')
@@ -257,7 +277,7 @@ export class InstanceTarget implements RestartTarget {
     const removed = recordOf(removal);
     const nowMs = wallMs();
     const downMs = nowMs - Date.parse(downSince(removal, removals, this.#process.sharesAddress));
-    const count = shortfallOf([...instances, removed], [removed.id], request.min_up);
+    const count = shortfallOf([...instances, removed], [removed.id], this.#minUpOfRequest);
     const refusal = count && shortFailureOf(removed.id, downMs, count, nowMs);
     if (refusal) throw tooFewInstances(refusal);
   }
@@ -267,19 +287,19 @@ export class InstanceTarget implements RestartTarget {
       this.#mustReturn = await this.#purpose.mustReturn(async () => this.#readingOf(await this.#process.find()));
       return this.#mustReturn;
     }
-    const { instances } = await this.#read();
+    const seen = await this.#readingOf(await this.#read());
     const assumed = this.#latest && this.#state.claim === 'spare' ? [this.#latest] : [];
-    return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], this.#restart.request);
+    return seen !== undefined && this.#lacksRoom(seen, assumed);
   }
 
   async confirmTurn(): Promise<void> {
     const { request } = this.#restart;
-    const seen = this.#readingOf(await this.#process.find());
+    const seen = await this.#readingOf(await this.#process.find());
     if (seen) await this.#purpose.guardCommand(seen);
     if (tookOutOfUse(this.#state.claim) || request.force) return;
     // If all instances have expired, the registry no longer knows their minimum.
-    const known = this.#latest && minimumFor([this.#latest], this.#latest, request);
-    await this.run.confirm(known || request.min_up);
+    const known = this.#latest && statedMinimumOf([this.#latest], this.#latest, request);
+    await this.run.confirm(known ? Math.max(known, seen?.minUpOfRequest ?? 0) : seen?.minUpOfRequest);
   }
 
   /** Such an id may also be a peer behind a load balancer, so the run must not drain it. A heartbeat would show that. */
@@ -336,8 +356,9 @@ export class InstanceTarget implements RestartTarget {
   async #drainNewcomer(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<void> {
     const { request } = this.#restart;
     if (own.draining) this.#state = { ...this.#turn, drainedId: own.id };
-    if (this.#turn.drainedId === own.id || request.force || minimumFor(instances, own, request) === 0) return;
-    if (own.status !== 'up' || wouldBeRefused(instances, [own.id], request)) return;
+    if (this.#turn.drainedId === own.id || request.force || own.status !== 'up') return;
+    const min_up = minimumFor(instances, own, request);
+    if (min_up === 0 || wouldBeRefused(instances, [own.id], { min_up })) return;
     await this.#begin().catch((error: unknown) => {
       if (!shortfallIn(error)) throw error;
     });

@@ -1,7 +1,8 @@
 import { agentCheckId, isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { judgeMinimum } from './minimum.ts';
 import { Purpose } from './purpose.ts';
-import type { TargetContext, TargetReading } from './target.ts';
+import type { Sighting, TargetContext, TargetReading } from './target.ts';
 
 /** The restart of a node can be the repair of one instance, and planned work for another. Each of them can hold it back. */
 export class NodePurposes {
@@ -13,11 +14,15 @@ export class NodePurposes {
     this.#context = context;
   }
 
-  /** @throws as `Purpose.guardTurn` */
-  async guardTurn(records: readonly InstanceRecord[]): Promise<void> {
+  /**
+   * @returns the warnings about the minimums of the services
+   * @throws as `Purpose.guardTurn`
+   */
+  async guardTurn(records: readonly InstanceRecord[]): Promise<readonly string[]> {
     const readings = await this.#readingsOf(records);
     await Promise.all(readings.map(([purpose, seen]) => purpose.note(seen)));
     for (const [purpose, seen] of readings) await purpose.guardTurn(seen);
+    return [...new Set(readings.flatMap(([, { warnings }]) => warnings))];
   }
 
   /** @throws as `Purpose.guardCommand` */
@@ -34,14 +39,14 @@ export class NodePurposes {
       this.#known.set(key, { record, purpose: this.#known.get(key)?.purpose ?? new Purpose(this.#context) });
     }
     const known = [...this.#known.values()];
-    const readings: (readonly [Purpose, TargetReading])[] = [];
+    const sightings: (readonly [Purpose, Sighting])[] = [];
     for (const name of new Set(known.map(({ record }) => record.name))) {
       const instances = await client.getInstances(name, {}, { signal });
       const own = known.filter(({ record }) => record.name === name);
       const ids = own.map(({ record }) => record.id);
       for (const { record, purpose } of own)
-        readings.push([purpose, { record: instances.find(({ id }) => id === record.id) ?? record, instances, ids }]);
+        sightings.push([purpose, { record: instances.find(({ id }) => id === record.id) ?? record, instances, ids }]);
     }
-    return readings;
+    return Promise.all(sightings.map(async ([purpose, seen]) => [purpose, await judgeMinimum(seen, this.#context)]));
   }
 }

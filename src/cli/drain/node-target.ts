@@ -3,9 +3,8 @@
  * that has proved that it works. If the machine keeps running, this process ends the drain.
  */
 
-import { isNotChecked } from '../../shared/model/checks/not-checked.ts';
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../shared/replicated/drains/guard.ts';
+import { environmentOf, isGuarded } from '../../shared/replicated/drains/guard.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import {
   agentCheckId,
@@ -16,6 +15,7 @@ import {
 } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { judgeMinimum } from './minimum.ts';
 import { NodePurposes } from './node-purposes.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';
@@ -32,7 +32,6 @@ import {
   type TargetContext,
   wouldBeRefused,
 } from './target.ts';
-import { describeUncheckedMinimum } from './unchecked-minimum.ts';
 
 /** `reboot` returns while the machine still runs. A node that stays up for this long is taken not to reboot. */
 const shutdownMs = 120_000;
@@ -55,7 +54,6 @@ type NodeClaim = 'nothing' | 'found' | 'own';
 export class NodeTarget implements RestartTarget {
   readonly label: string;
   readonly run: Run;
-  unguarded: readonly string[] = [];
   #minimumGaps: readonly string[] = [];
   readonly #node: string;
   readonly #restart: TargetContext;
@@ -100,10 +98,10 @@ export class NodeTarget implements RestartTarget {
 
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
-    if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request);
+    if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request, this.#restart);
     const records = await this.#read();
     if (this.#claim === 'nothing') this.#before = records;
-    await this.#purposes.guardTurn(records);
+    this.#minimumGaps = await this.#purposes.guardTurn(records);
     const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
       this.#result = await this.run.begin(
@@ -117,8 +115,6 @@ export class NodeTarget implements RestartTarget {
     this.#before = this.#covered(this.#before);
     this.#noteWrite(wasInUse || this.#result.revision > lastRevisionOf(this.#before));
     await this.#prepareProofs();
-    this.unguarded = request.min_up ? [] : await this.#withoutMinimum();
-    this.#minimumGaps = await this.#findUncheckedMinimums();
     return 'draining';
   }
 
@@ -144,31 +140,8 @@ export class NodeTarget implements RestartTarget {
     return records.filter((each) => labels.has(labelOf(each)));
   }
 
-  async #withoutMinimum(): Promise<readonly string[]> {
-    const { client, stopped } = this.#restart;
-    const names = new Set<string>();
-    for (const own of this.#before) {
-      if (isNodeInstance(own) || isPreview(environmentOf(own)) || minimumOf([own], environmentOf(own)) > 0) continue;
-      const instances = await client.getInstances(own.name, {}, { signal: stopped });
-      if (minimumOf(instances, environmentOf(own)) === 0) names.add(own.name);
-    }
-    return [...names];
-  }
-
-  /** Services get their checks by name, so only the node's unchecked services cost a read of their other instances. */
-  async #findUncheckedMinimums(): Promise<readonly string[]> {
-    const { client, request, stopped: signal } = this.#restart;
-    const warnings: string[] = [];
-    for (const own of new Map(this.#before.filter(isNotChecked).map((each) => [each.name, each])).values()) {
-      // The node is drained already, so a failed read costs only the warning.
-      const instances = await client.getInstances(own.name, {}, { signal }).catch(() => []);
-      warnings.push(...describeUncheckedMinimum(own, instances, request));
-    }
-    return warnings;
-  }
-
   async isOutOfUse(): Promise<boolean> {
-    await refuseSelfRegistered(this.#restart.client, this.#node, this.#restart.request);
+    await refuseSelfRegistered(this.#restart.client, this.#node, this.#restart.request, this.#restart);
     const records = await this.#read();
     this.#newcomers = this.#newcomersAmong(records);
     return this.#covered(records)
@@ -184,7 +157,12 @@ export class NodeTarget implements RestartTarget {
       const own = taken.filter((each) => each.name === name);
       const ids = own.map(({ id }) => id);
       const instances = assumingUp(await client.getInstances(name, {}, { signal }), own.filter(isGuarded));
-      if (wouldBeRefused(instances, ids, request)) return true;
+      // The implied minimum applies only in the environments that have further instances.
+      for (const [environment, record] of new Map(own.map((each) => [environmentOf(each), each]))) {
+        const seen = await judgeMinimum({ record, instances, ids }, this.#restart);
+        const alike = own.filter((each) => environmentOf(each) === environment).map(({ id }) => id);
+        if (wouldBeRefused(seen.instances, alike, { ...request, min_up: seen.minUp })) return true;
+      }
     }
     return false;
   }

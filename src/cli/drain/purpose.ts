@@ -9,7 +9,7 @@ import { isGuarded } from '../../shared/replicated/drains/guard.ts';
 import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
-import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
+import { alarmText, CallerGuard, countWithout, hasRoom, lookSeconds } from './caller-guard.ts';
 import { HeldBack, maxEvidenceMs, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
@@ -106,17 +106,18 @@ export class Purpose {
 
   /** Returns `undefined` if no minimum applies to the run. */
   async #reportOn(seen: TargetReading): Promise<ServiceReport | undefined> {
-    const { force, min_up } = this.#context.request;
-    if (force || countWithout(seen, [], min_up).min_up === 0) return undefined;
+    if (this.#context.request.force || countWithout(seen, [], seen.minUp).min_up === 0) return undefined;
     return ServiceReport.about(seen.record, this.#context);
   }
 
   async #guard(seen: TargetReading, report: ServiceReport, isPlanned: boolean): Promise<void> {
-    const listed = countWithout(seen, [], this.#context.request.min_up);
+    const listed = countWithout(seen, [], seen.minUp);
     const replaced = listed.not_counting.filter(({ why }) => why === 'replaced').length;
     if (this.#found.isInUse && !hasRoom(listed) && listed.counting_total + replaced >= listed.min_up)
       throw new TooEarly(listed, suspectText);
-    // If the listed instances leave no room, the registry refuses the drain itself.
+    if (this.#found.isInUse && !hasRoom(listed) && seen.explanation)
+      throw new HeldBack({ ...listed, retry_in: lookSeconds }, seen.explanation);
+    // In any other case without room, the registry refuses the drain itself.
     if (this.#found.isInUse && hasRoom(listed)) {
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
       if (!this.#found.repairsCalls) this.#guardSuperseded(seen, report);

@@ -29,7 +29,6 @@ const stoppingMs = 90_000;
 export interface Restart extends DrainContext {
   readonly target: RestartTarget;
   readonly patience: Patience | undefined;
-  readonly isForced: boolean;
   readonly command: readonly string[];
   /** Runs the command. If it has not started, the exit code says why. */
   run(): Promise<{ readonly exitCode: number; readonly hasStarted: boolean }>;
@@ -102,7 +101,7 @@ async function leaveUse(steps: Restart): Promise<void> {
   for (let isFirst = true; ; isFirst = false) {
     const state = await takeTurn(() => afterEvidence(drain, steps), remaining(), steps);
     stopped?.throwIfAborted();
-    if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
+    if (isFirst) for (const warning of target.gaps) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     const hasWaited = await outwaitEarlierIds(steps);
     await letClientsNotice(steps);
@@ -189,18 +188,6 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
 /** A short `--wait` must still leave a working instance the time to start, and to prove that it works. */
 function returnLimitMsOf({ patience, target }: Restart): number {
   return Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.minReturnMs);
-}
-
-function warningsOf({ target, isForced }: Restart): readonly string[] {
-  const { unguarded, gaps } = target;
-  const warnings: string[] = [];
-  if (unguarded.length > 0 && !isForced) {
-    const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
-    warnings.push(
-      `${subject} no minimum, so nothing keeps other machines from restarting at the same time. Set metadata.min_up, or add --min-up`,
-    );
-  }
-  return [...warnings, ...gaps];
 }
 
 async function takeBack({ target, report }: Restart): Promise<void> {

@@ -23,10 +23,15 @@ function hasOwnHost(one: InstanceRecord, other: InstanceRecord): boolean {
   return probedHostsOf(one).some((host) => !probedHostsOf(other).includes(host));
 }
 
-/** Heartbeats or a source would remove an old id. Peers behind a load balancer can be probed at their own hosts. */
+/** Peers behind a load balancer can be probed at their own hosts. */
+export function haveOwnHosts(one: InstanceRecord, other: InstanceRecord): boolean {
+  return hasOwnHost(one, other) && hasOwnHost(other, one);
+}
+
+/** Heartbeats or a source would remove an old id. */
 function mayBeOneProcess(older: InstanceRecord, newer: InstanceRecord): boolean {
   if (needsHeartbeats(older) || older.source || !isAtSiteOf(older, newer)) return false;
-  return !(hasOwnHost(older, newer) && hasOwnHost(newer, older));
+  return !haveOwnHosts(older, newer);
 }
 
 /** Whether the registry may know further ids of this instance's process. Only an id from Consul's API ends with a hash. */

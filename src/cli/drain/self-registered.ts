@@ -1,6 +1,7 @@
 /** The drain of a node covers only what its agent has registered. */
 
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { impliedMinimum } from '../../shared/model/drains/implied-minimum.ts';
 import { countOf, environmentOf, minimumOf } from '../../shared/replicated/drains/guard.ts';
 import { minimumIn } from '../../shared/replicated/drains/min-up.ts';
 import { workersOf } from '../../shared/replicated/drains/servers.ts';
@@ -8,16 +9,41 @@ import { endpointsOf } from '../../shared/replicated/endpoints.ts';
 import { agentCheckId, isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { findLostPeers, findPeers } from './minimum.ts';
 import { recordOf } from './succession.ts';
-import type { DrainClient, DrainRequest } from './target.ts';
+import type { DrainClient, DrainRequest, TargetContext } from './target.ts';
 
-/** @throws CommandError if work on the node would stop other instances of a service with a minimum, without any guard */
-export async function refuseSelfRegistered(client: DrainClient, node: string, request: DrainRequest): Promise<void> {
+/**
+ * @param restart is absent for a plain drain, which has no implied minimum
+ * @throws CommandError if work on the node would stop other instances of a service with a minimum, without any guard
+ */
+export async function refuseSelfRegistered(
+  client: DrainClient,
+  node: string,
+  request: DrainRequest,
+  restart?: TargetContext,
+): Promise<void> {
   if (request.force) return;
   const records = await client.list();
   const own = records.find((each) => isNodeInstance(each) && nodeNameOf(each)?.toLowerCase() === node.toLowerCase());
-  if (own && own.status !== 'up') await refuseUnheard(client, own, records, request);
-  const labels = (own ? unguardedAt(own, records, request.min_up) : []).map(({ name, id }) => `${name}/${id}`);
+  if (!own) return;
+  const findUnguarded = async (among: readonly InstanceRecord[]) => {
+    const unguarded: InstanceRecord[] = [];
+    for (const record of uncoveredAt(own, among)) {
+      const instances = [...new Set([...among, ...records])].filter(({ name }) => name === record.name);
+      if (
+        hasStatedMinimum(record, instances, request) ||
+        (restart && (await hasPeerElsewhere(record, instances, own, restart)))
+      )
+        unguarded.push(record);
+    }
+    return unguarded;
+  };
+  if (own.status !== 'up') {
+    const { changes } = await client.history({ types: ['expired'], since: own.last_heartbeat, limit: 1_000 });
+    refuseUnheard(own, await findUnguarded(changes.map(recordOf)), records, request);
+  }
+  const labels = (await findUnguarded(records)).map(({ name, id }) => `${name}/${id}`);
   if (labels.length === 0) return;
   // A plain drain would end when the program deregisters, and the program would then return without a proof.
   const wrappers = labels.map((label) => `chora-manifest drain ${label} --wait 1h --`);
@@ -32,18 +58,17 @@ export async function refuseSelfRegistered(client: DrainClient, node: string, re
  * An instance that has expired since its node fell silent may only be cut off from the registry, and still serve its callers.
  * @throws CommandError if its service cannot spare such an instance
  */
-async function refuseUnheard(
-  client: DrainClient,
+function refuseUnheard(
   node: InstanceRecord,
+  unheard: readonly InstanceRecord[],
   listed: readonly InstanceRecord[],
-  { min_up }: DrainRequest,
-): Promise<void> {
-  const { changes } = await client.history({ types: ['expired'], since: node.last_heartbeat, limit: 1_000 });
-  const needed = unguardedAt(node, changes.map(recordOf), min_up).find((expired) => {
+  request: DrainRequest,
+): void {
+  const needed = unheard.find((expired) => {
     const others = listed.filter(({ name }) => name === expired.name);
     if (others.some(({ id }) => id === expired.id)) return false;
-    const count = countOf(expired, [expired, ...others], [expired.id], min_up);
-    return count.counting_total < count.min_up;
+    const count = countOf(expired, [expired, ...others], [expired.id], request.min_up);
+    return count.counting_total < (count.min_up || impliedMinimum);
   });
   if (!needed) return;
   throw new CommandError(
@@ -53,21 +78,40 @@ async function refuseUnheard(
   );
 }
 
-/**
- * Returns the instances with a minimum that go down with a node, but that its drain does not cover, because its agent has
- * not registered them. Every machine has the loopback address, so that address shows nothing.
- * @param node the instance that stands for the node
- * @param records all local instances
- * @param requested the `min_up` of the request
- */
-function unguardedAt(node: InstanceRecord, records: readonly InstanceRecord[], requested = 0): InstanceRecord[] {
+/** Every machine has the loopback address, so that address shows nothing. */
+function isAt(node: InstanceRecord, { interfaces }: InstanceRecord): boolean {
   const hosts = [node.metadata.node_address, nodeNameOf(node)].map((each) => String(each).toLowerCase());
+  return endpointsOf(interfaces).some(({ host }) => hosts.includes(host) && !isLoopback(host));
+}
+
+/**
+ * Returns the instances that go down with a node, but that its drain does not cover, because its agent has not registered
+ * them.
+ * @param node the instance that stands for the node
+ */
+function uncoveredAt(node: InstanceRecord, records: readonly InstanceRecord[]): InstanceRecord[] {
   return records.filter((record) => {
-    if (record.draining || record.checks?.[0]?.id === agentCheckId) return false;
-    if (!endpointsOf(record.interfaces).some(({ host }) => hosts.includes(host) && !isLoopback(host))) return false;
+    if (record.draining || record.checks?.[0]?.id === agentCheckId || !isAt(node, record)) return false;
     const ofService = records.filter(({ name }) => name === record.name);
     // The drain of one worker covers the others.
-    if (workersOf(record, ofService).some((each) => !each.draining && each.id < record.id)) return false;
-    return minimumIn(environmentOf(record), requested) > 0 || minimumOf(ofService, environmentOf(record)) > 0;
+    return !workersOf(record, ofService).some((each) => !each.draining && each.id < record.id);
   });
+}
+
+function hasStatedMinimum(
+  record: InstanceRecord,
+  instances: readonly InstanceRecord[],
+  { min_up = 0 }: DrainRequest,
+): boolean {
+  return minimumIn(environmentOf(record), min_up) > 0 || minimumOf(instances, environmentOf(record)) > 0;
+}
+
+async function hasPeerElsewhere(
+  record: InstanceRecord,
+  instances: readonly InstanceRecord[],
+  node: InstanceRecord,
+  context: TargetContext,
+): Promise<boolean> {
+  const seen = { record, instances, ids: instances.filter((each) => isAt(node, each)).map(({ id }) => id) };
+  return [...findPeers(seen), ...(await findLostPeers(seen, context))].some((each) => !isAt(node, each));
 }

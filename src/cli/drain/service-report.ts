@@ -2,11 +2,13 @@
 
 import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../shared/model/history.ts';
+import type { ServiceSummary } from '../../shared/model/service.ts';
 import { countFailing, type EnvironmentVerdict, verdictsOf } from '../../shared/model/verdict.ts';
 import { environmentOf } from '../../shared/replicated/drains/guard.ts';
+import { defaultDueMs } from '../../shared/replicated/drains/runs.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../shared/replicated/records.ts';
-import { removalsOf } from './succession.ts';
+import { recordOf, removalsOf } from './succession.ts';
 import type { TargetContext } from './target.ts';
 
 /** Repairs that begin within this time run side by side. A restart that still holds its drain afterwards has not succeeded. */
@@ -32,6 +34,53 @@ function warnOfLimit(context: TargetContext): void {
   );
 }
 
+function verdictsFor(record: InstanceRecord, summary: ServiceSummary | undefined): readonly EnvironmentVerdict[] {
+  return (summary?.verdict ? verdictsOf(summary.verdict) : []).filter(
+    ({ environment = assumedEnvironment }) => environment === environmentOf(record),
+  );
+}
+
+/** Returns the last removal of each id, with the newest first. */
+async function readLatestRemovals(name: string, { client, stopped }: TargetContext): Promise<readonly PastChange[]> {
+  const removals: readonly PastChange[] = await removalsOf(client, name, stopped).catch(unlessUnreadable);
+  return removals.filter((each, at) => removals.findIndex(({ record }) => record.id === each.record.id) === at);
+}
+
+/** Returns the removals of the instances that have failed or left in a restart, and that nothing has replaced. */
+async function findVacatingRemovals(
+  name: string,
+  verdicts: readonly EnvironmentVerdict[],
+  context: TargetContext,
+): Promise<readonly PastChange[]> {
+  // An instance that leaves during any other drain leaves a planned vacancy.
+  const groups = verdicts
+    .flatMap(({ vacancies = [] }) => vacancies)
+    .filter(({ kind, fate }) => kind !== 'planned' && ['stopped', 'crashed', 'expired'].includes(fate));
+  if (groups.length === 0) return [];
+  const latest = await readLatestRemovals(name, context);
+  // A group names only its newest instance, so the removals before that one stand for the others.
+  return groups.flatMap(({ instance, count }) => {
+    const newest = latest.findIndex(({ record }) => record.id === instance);
+    return newest < 0 ? [] : latest.slice(newest, newest + count);
+  });
+}
+
+/** Returns the instances that a service still needs, although it lists them no longer. */
+export async function findLostInstances(
+  own: InstanceRecord,
+  listed: readonly InstanceRecord[],
+  context: TargetContext,
+): Promise<readonly InstanceRecord[]> {
+  const { client, wallMs, stopped: signal } = context;
+  const [summary] = await client.catalog({ services: [own.name] }, { signal }).catch(unlessUnreadable);
+  if (summary) return (await findVacatingRemovals(own.name, verdictsFor(own, summary), context)).map(recordOf);
+  // Without a verdict, only the time tells a restart or a failure from a service that has become smaller.
+  const removals = (await readLatestRemovals(own.name, context)).filter(
+    ({ type, at, record }) => (record.draining || type === 'expired') && wallMs() - Date.parse(at) < defaultDueMs,
+  );
+  return removals.map(recordOf).filter(({ id }) => !listed.some((each) => each.id === id));
+}
+
 /** The state of a service in the environment of one instance. */
 export class ServiceReport {
   /** The ids of the instances with an alarm from callers. */
@@ -50,9 +99,7 @@ export class ServiceReport {
       if (isBeyondReadLimit(error)) warnOfLimit(context);
       return unlessUnreadable(error);
     });
-    const verdicts = (summary?.verdict ? verdictsOf(summary.verdict) : []).filter(
-      ({ environment = assumedEnvironment }) => environment === environmentOf(record),
-    );
+    const verdicts = verdictsFor(record, summary);
     return new ServiceReport(record.name, verdicts, (summary?.dependents ?? 0) > 0, context);
   }
 
@@ -103,25 +150,12 @@ export class ServiceReport {
 
   /** Returns the name of an instance that a restart has left drained, even if that instance is no longer listed. */
   async leftDrained(): Promise<string | undefined> {
-    const { client, wallMs, stopped } = this.#context;
+    const { wallMs } = this.#context;
     const listed = this.#verdicts
       .flatMap(({ drained = [] }) => drained)
       .find(({ restart, since }) => restart && (!since || wallMs() - Date.parse(since) >= togetherMs));
     if (listed) return listed.label;
-    // An instance that leaves during any other drain leaves a planned vacancy.
-    const groups = this.#verdicts
-      .flatMap(({ vacancies = [] }) => vacancies)
-      .filter(({ kind, fate }) => kind !== 'planned' && ['stopped', 'crashed', 'expired'].includes(fate));
-    if (groups.length === 0) return undefined;
-    const removals = await removalsOf(client, this.#name, stopped).catch(unlessUnreadable);
-    const latest = removals.filter(
-      (each, at) => removals.findIndex(({ record }) => record.id === each.record.id) === at,
-    );
-    // A group names only its newest instance, so the removals before that one stand for the others.
-    const members = groups.flatMap(({ instance, count }) => {
-      const newest = latest.findIndex(({ record }) => record.id === instance);
-      return newest < 0 ? [] : latest.slice(newest, newest + count);
-    });
-    return members.find(({ record }) => record.draining)?.record.id;
+    const vacating = await findVacatingRemovals(this.#name, this.#verdicts, this.#context);
+    return vacating.find(({ record }) => record.draining)?.record.id;
   }
 }

@@ -35,7 +35,7 @@ export interface TargetContext {
 }
 
 /** What a run has read about one instance that it will stop. */
-export interface TargetReading {
+export interface Sighting {
   /** The latest known record. It is not among `instances` if it has been removed. */
   readonly record: InstanceRecord;
   readonly removal?: PastChange | undefined;
@@ -43,6 +43,17 @@ export interface TargetReading {
   readonly instances: readonly InstanceRecord[];
   /** All ids of that service that the run will stop. */
   readonly ids: readonly string[];
+}
+
+/** A sighting whose instances are as the run counts them, which can differ from the count of the registry. */
+export interface TargetReading extends Sighting {
+  /** The minimum that the run keeps, unless the service declares a greater one. */
+  readonly minUp: number | undefined;
+  /** With this `min_up`, the registry comes closest to the count of the run. */
+  readonly minUpOfRequest: number | undefined;
+  /** This field is present if the run may have to refuse its turn itself, and has the sentences that say why. */
+  readonly explanation?: string;
+  readonly warnings: readonly string[];
 }
 
 export interface Finished {
@@ -63,8 +74,6 @@ export interface RestartTarget {
   /** How messages name the target, such as `billing/billing-2`. */
   readonly label: string;
   readonly run: Pick<Run, 'expectEndIn' | 'renew' | 'abandon'>;
-  /** The services that have no minimum, as of the last `drain`. */
-  readonly unguarded: readonly string[];
   /** What the proof cannot show, as of the last `drain`. */
   readonly gaps: readonly string[];
   /** This field shows the renewal as the last call of `obstacle` has found it. */

@@ -13,15 +13,18 @@ import type {
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
 } from '../../shared/replicated/machine.ts';
-import type { Registration } from '../../shared/replicated/records.ts';
+import type { NodeMaintenanceUpdate, Registration } from '../../shared/replicated/records.ts';
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
 import { asLogged } from '../../state/registry/drains/drain-rows.ts';
 import { instancesOfNode } from '../../state/registry/drains/drains.ts';
 import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
+import { findImpliedMinimum } from './implied-minimums.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';
+
+type NodeServices = SetNodeMaintenanceCommand['services'];
 
 /** Prepares the drains that the state machine guards, and sends the drains of nodes. */
 export class GuardedDrains {
@@ -40,8 +43,9 @@ export class GuardedDrains {
 
   /** Returns the command as it enters the log. Only a drain or a restart is guarded, and has attempts. */
   attemptOf(command: SetMaintenanceCommand, options: ServedOptions): SetMaintenanceCommand {
-    const { min_up, force, restart, run, ...unguarded } = command;
+    const { min_up: requested, force, restart, run, ...unguarded } = command;
     if (!command.draining && !restart) return unguarded;
+    const min_up = requested ?? findImpliedMinimum(command, this.#context.state.catalog, command.name, [command.id]);
     const guard = {
       ...(restart && { restart }),
       ...(run && { run }),
@@ -94,7 +98,13 @@ export class GuardedDrains {
       const timeoutMs = untilMs - this.#context.nowMs();
       if (timeoutMs <= 0) throw waitedTooLong();
       return this.#writes.send(
-        { ...write, ...arrival, ...(run && { run }), services: this.#servicesOf(node, options), actor },
+        {
+          ...write,
+          ...arrival,
+          ...(run && { run }),
+          services: this.#withImpliedMinimums({ ...update, run }, this.#servicesOf(node, options)),
+          actor,
+        },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
         instanceRequestId({ ...asLogged(write), ...(run && { run }) }, options),
@@ -114,8 +124,19 @@ export class GuardedDrains {
     throw new RegistryError('forbidden', message);
   }
 
+  #withImpliedMinimums(request: NodeMaintenanceUpdate, services: NodeServices): NodeServices {
+    const { catalog, position } = this.#context.state;
+    if (!request.restart || !position.has.serviceMinimums) return services;
+    const instances = instancesOfNode(catalog, request.node);
+    return services.map((service) => {
+      const ids = instances.filter(({ name }) => name === service.name).map(({ id }) => id);
+      const min_up = findImpliedMinimum(request, catalog, service.name, ids);
+      return min_up ? { ...service, min_up } : service;
+    });
+  }
+
   /** @throws RegistryError unless the caller may change every instance of the node, apart from those of previews */
-  #servicesOf(node: string, options: NodeMaintenanceOptions): SetNodeMaintenanceCommand['services'] {
+  #servicesOf(node: string, options: NodeMaintenanceOptions): NodeServices {
     const services = new Map<string, readonly string[] | undefined>();
     const { catalog, position } = this.#context.state;
     for (const registration of instancesOfNode(catalog, node, options.isOfAgent)) {

@@ -115,9 +115,13 @@ export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Reques
   readonly note?: string | undefined;
   /**
    * The services of the node, each with the environments to which the caller is limited. If the node has a further
-   * service, the command changes nothing, and its result is `done`.
+   * service, the command changes nothing, and its result is `done`. The `min_up` of a service replaces the command's.
    */
-  readonly services: readonly { readonly name: string; readonly environments?: readonly string[] | undefined }[];
+  readonly services: readonly {
+    readonly name: string;
+    readonly environments?: readonly string[] | undefined;
+    readonly min_up?: number | undefined;
+  }[];
 }
 
 /** Sets the usual number of a service's instances in one environment. */

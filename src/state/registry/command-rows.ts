@@ -82,6 +82,7 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
     readonly services: readonly {
       readonly name: string;
       readonly within: { readonly environments: readonly string[] } | null;
+      readonly minUp?: number | undefined;
     }[];
   };
   readonly expect?: Omit<ExpectCommand, 'type' | 'actor'>;

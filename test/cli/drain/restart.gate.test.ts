@@ -134,12 +134,14 @@ describe('before the command runs', () => {
     expect([run.end, registry.draining]).toMatchObject([{ exitCode: 126 }, []]);
   });
 
-  it('a service without a minimum, or without any evidence of life, gets a warning', async () => {
+  it('a service without any evidence of life gets a warning', async () => {
     for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id, { metadata: {}, permanent: true });
-    const [bare, guarded] = [registry.start(), registry.start({ id: 'b-2', request: { min_up: 1 } })];
+    const bare = registry.start();
     await pass(5_000);
-    expect(bare.lines.join()).toMatch(/warning: billing has no minimum.*warning: billing\/b-1 has neither heartbeats/);
-    expect([guarded.lines.join(), guarded.end]).toEqual([expect.not.stringContaining('no minimum'), 'done']);
+    expect(bare.lines.join()).toMatch(
+      /warning: the minimum of billing rests.*warning: billing\/b-1 has neither heartbeats/,
+    );
+    expect(bare.end).toBe('done');
   });
 });
 
@@ -387,7 +389,6 @@ describe('the restart of a node', () => {
     expect([run.end, run.lines.filter((line) => /^(waiting|warning):/.test(line))]).toEqual([
       'done',
       [
-        expect.stringContaining('warning: mail has no minimum'),
         expect.stringContaining('warning: billing/b-1 has only heartbeats'),
         expect.stringContaining('warning: mail/mail-1 has only heartbeats'),
         'waiting: node DB-1 must reboot, or stay up for 120 s',

@@ -253,7 +253,6 @@ export class ScriptedRegistry {
       ...shared,
       target: node ? new NodeTarget(node, shared) : new InstanceTarget({ name, id }, shared),
       patience: waitMs === undefined ? undefined : { waitMs, text: `${waitMs / 1_000}s`, follow },
-      isForced: request.force === true,
       command: words,
       async run() {
         run.commands++;

@@ -110,6 +110,27 @@ test('after a restart of the registry, drains wait until enough instances have r
 
 const service = (Name: string, Meta = {}) => ({ Name, Port: 80, Meta });
 
+test('of two restarts of a service without a minimum, one gets its turn, unless its request states 0', async () => {
+  const { register, drain } = await started();
+  await register('a');
+  expect(await drain('a', { restart: true })).toMatchObject({ draining: true });
+  await register('b');
+  await expect(drain('b', { restart: true })).rejects.toMatchObject({ ...tooFew, details: { min_up: 1 } });
+  expect(await drain('b', { restart: true, min_up: 0 })).toMatchObject({ draining: true });
+});
+
+test('restarts of nodes take turns for a service without a minimum, but not for an only instance', async () => {
+  const { host, drainNode } = await started();
+  for (const node of ['db-1', 'db-2']) {
+    for (const each of [null, service('postgres'), service(`only-${node}`)]) await host(node, each);
+    await host(node, service('cache', { environment: node === 'db-1' ? 'staging' : 'production' }));
+  }
+  expect(await drainNode('db-1', { restart: true })).toMatchObject({ draining: true });
+  const refusal = { ...tooFew, details: { service: 'postgres', min_up: 1 } };
+  await expect(drainNode('db-2', { restart: true })).rejects.toMatchObject(refusal);
+  expect(await drainNode('db-2')).toMatchObject({ draining: true });
+});
+
 test('a node drains all its instances or none', async () => {
   const { host, drainNode, drained } = await started();
   const keys = [await host('db-1', service('cache')), await host('db-1', null)];
@@ -219,7 +240,7 @@ test("the drain of a restart applies to a hosted service's next registration", a
 test('the drain of a restart outlasts a deregistration and a cold start, until it is ended', async () => {
   const { clock, cluster, done, at, register, drain, drained } = await started();
   const all = ['ordinary', 'parked', 'restarted', 'self-draining', 'undone'];
-  for (const id of all) await register(id);
+  for (const id of all) await register(id, { min_up: 0 });
   for (const id of ['ordinary', 'parked']) await drain(id);
   for (const id of all.slice(1)) await drain(id, { restart: true });
   await drain('self-draining');

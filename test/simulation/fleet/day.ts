@@ -32,8 +32,10 @@ export interface Service {
   readonly isHosted: boolean;
   /** The hosts on which it runs when the day begins. */
   readonly hosts: readonly string[];
-  /** It is 0 for a service without a minimum. */
+  /** It is 0 for a service that declares no minimum. */
   readonly minUp: number;
+  /** This field is also true for `min_up=0`, which switches the implied minimum off. */
+  readonly declaresMinimum: boolean;
   readonly hasNewIds: boolean;
   /**
    * A program with this option registers through Consul's API with a new id at each start, and never deregisters. It has its
@@ -97,6 +99,9 @@ export interface Day {
   readonly endMs: number;
 }
 
+/** The manual states this default of `mass-silence-grace`. */
+const defaultGraceSeconds = 600;
+
 export function hostNames(count: number): string[] {
   return Array.from({ length: count }, (_, position) => `h${position + 1}`);
 }
@@ -126,7 +131,7 @@ export function parseDay(text: string): Day {
   return {
     members: Number(fleet.members),
     featureLevel: fleet.level ? Number(fleet.level) : undefined,
-    graceSeconds: Number(fleet.grace ?? 0),
+    graceSeconds: Number(fleet.grace ?? defaultGraceSeconds),
     snapshotEveryEntries: fleet.snapshots ? Number(fleet.snapshots) : undefined,
     hosts: hostNames(Number(fleet.hosts)),
     witnesses: fleet.witnesses?.split(',') ?? [],
@@ -147,6 +152,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     isHosted: options.health === 'agent' || options.health === 'container',
     hosts: options.on?.split(',') ?? [],
     minUp: Number(options.min_up ?? 0),
+    declaresMinimum: options.min_up !== undefined,
     hasNewIds: options.ids === 'new' || options.unchanged !== undefined,
     unchanged: options.unchanged as Service['unchanged'],
     keepsEarlierIds: options.unchanged !== undefined && options.one_id !== 'yes',

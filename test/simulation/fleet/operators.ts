@@ -253,7 +253,7 @@ export class Operators {
       return { exitCode: 0, hasStarted: true };
     };
     try {
-      await restart({ ...shared, target, patience, isForced: false, command: ['restart'], run });
+      await restart({ ...shared, target, patience, command: ['restart'], run });
       for (const [spell, place] of asked) place.close(spell);
       // The run has taken over the drains of the runs that have died.
       const dead = this.#runs.filter((each) => !each.process.isAlive && each.isReboot === isReboot);

@@ -49,7 +49,7 @@ function withMassSilence(
   { hosts, services }: Day,
 ): readonly string[] {
   if (hosts.length < 5) return lines;
-  const day = lines.with(0, lines[0] + random.pick(['', '', ' grace=40', ' grace=600']));
+  const day = lines.with(0, lines[0] + random.pick([' grace=0', ' grace=0', ' grace=40', '']));
   const at = 1 + services.length + random.integer(3);
   const cut = `${Number.parseInt(day[at] ?? '', 10)}s cut ${hosts} for=${random.pick([25, 45, 80])}`;
   return random.chance(0.5) ? day.toSpliced(at, 0, cut) : day;

@@ -25,7 +25,7 @@ export function serviceFileOf(service: Service, { version, firstStatus }: Progra
   const Meta = {
     version,
     ...(environment && { environment }),
-    ...(minUp > 0 && { min_up: String(minUp) }),
+    ...(service.declaresMinimum && { min_up: String(minUp) }),
     ...(dependencies && { dependencies }),
   };
   const pace = { Interval: `${checkPace.interval}s`, Timeout: `${checkPace.timeout}s` };
@@ -54,7 +54,7 @@ export function labelsOf({ service, host }: Place, { services }: Day): Labels {
     'manifest.service': name,
     'manifest.port.gRPC': '8080',
     ...(environment && { 'manifest.environment': environment }),
-    ...(minUp > 0 && { 'manifest.min_up': String(minUp) }),
+    ...(service.declaresMinimum && { 'manifest.min_up': String(minUp) }),
     ...(needed && !isBeside && { 'manifest.dependencies': needed.name }),
   };
 }
@@ -78,7 +78,7 @@ export function registrationOf(
     interfaces: { REST: `http://${address}`, gRPC: address },
     metadata: {
       ...(environment && { environment }),
-      ...(minUp > 0 && { min_up: minUp }),
+      ...(service.declaresMinimum && { min_up: minUp }),
       ...(dependency && { dependencies: [dependency] }),
       ...(usesServe && { [servedAsKey]: servedAs(name, environment) }),
       ...(service.workers > 1 && { manifest_server: primary }),

@@ -313,7 +313,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   'set-node-maintenance': {
     node: 'db-1',
     draining: true,
-    services: [{ name: 'a', environments: ['staging'] }],
+    services: [{ name: 'a', environments: ['staging'], min_up: 1 }],
     reason: 'b',
     note: 'c',
     min_up: 3,

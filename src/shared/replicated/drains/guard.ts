@@ -244,7 +244,7 @@ function onePerProcess(all: readonly Judged[], processes: readonly (readonly str
   return all.filter(({ id }) => !surplus.has(id));
 }
 
-function registrationOf(instance: AnyInstance): RegistrationHeader {
+export function registrationOf(instance: AnyInstance): RegistrationHeader {
   return 'registration' in instance ? instance.registration : instance;
 }
 

@@ -280,7 +280,7 @@ export const drainGuardFields = {
     .max(maxMinUp, `must be at most ${maxMinUp}`)
     .optional()
     .describe(
-      'Refuses the drain unless so many other instances are up. A greater metadata.min_up applies in any case.',
+      'Refuses the drain unless so many other instances are up. A greater metadata.min_up applies in any case. If both are absent, a restart keeps one instance up if the service has several.',
     ),
   force: flag.optional().describe('Drains even if too few instances remain. The history records that.'),
   restart: flag

@@ -88,7 +88,8 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
     level: levelFor.nodeDrains,
-    levelOfContent({ arrivedAtIndex, run }) {
+    levelOfContent({ services, arrivedAtIndex, run }) {
+      if (services.some(({ min_up }) => min_up !== undefined)) return levelFor.serviceMinimums;
       if (arrivedAtIndex !== undefined) return levelFor.drainAttempts;
       return run ? levelFor.restartRuns : levelFor.nodeDrains;
     },
@@ -107,7 +108,11 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
     }) => ({
       node,
       draining,
-      services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
+      services: services.map(({ name, environments, min_up }) => ({
+        name,
+        within: environments ? { environments } : null,
+        ...given({ minUp: min_up }),
+      })),
       ...given({
         ...asLogged({ holder, reason }),
         note,
@@ -125,7 +130,10 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
       type: 'set-node-maintenance',
       node,
       draining,
-      services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
+      services: services.map(({ name, within, minUp }) => ({
+        name,
+        ...given({ environments: within?.environments, min_up: minUp }),
+      })),
       ...given({
         ...holderIn(reason, draining),
         note,

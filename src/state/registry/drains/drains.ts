@@ -130,11 +130,7 @@ export class Drains {
 
   /** Without the capability `spellings`, the guard does not learn the spellings, and so counts all instances together. */
   #withSpellings(rows: Row[]): SpelledHeader[] {
-    if (!this.#position.has.spellings) return rows;
-    return rows.map((row) => {
-      const consul_name = row.registration.consulName;
-      return consul_name === undefined ? row : { ...row, consul_name };
-    });
+    return this.#position.has.spellings ? rows.map(withSpelling) : rows;
   }
 
   #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {
@@ -193,11 +189,12 @@ export class Drains {
     if (!begins(command)) return this.#writeNode(command, instances, new Map());
 
     const idsByService = new Map(Array.from(groupByName(instances), ([name, own]) => [name, own.map(({ id }) => id)]));
+    const minimums = new Map(command.services.map(({ name, min_up }) => [name, min_up ?? command.min_up]));
     const shortfalls = new Map<string, Shortfall | null>();
     for (const [name, ids] of idsByService) {
       // The node's own instance serves no requests, so it needs no spare.
       if (standsForNodes(name)) continue;
-      const shortfall = this.#shortfall(command, name, ids);
+      const shortfall = this.#shortfall({ ...command, min_up: minimums.get(name) }, name, ids);
       if (shortfall && !command.force) return refusalFor(shortfall);
       shortfalls.set(name, shortfall);
     }
@@ -266,6 +263,11 @@ export class Drains {
     }
     return null;
   }
+}
+
+export function withSpelling(row: Row): SpelledHeader {
+  const consul_name = row.registration.consulName;
+  return consul_name === undefined ? row : { ...row, consul_name };
 }
 
 /** Returns the local instances of a service in the order of their leases. */

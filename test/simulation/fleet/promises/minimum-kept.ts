@@ -32,7 +32,8 @@ export class MinimumKept {
   /** Judges a guarded restart that is about to stop the process of a place. */
   judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed, followsFailedRestart }: Stop): void {
     const { truth, story } = this.#fleet;
-    const { label, minUp, workers } = place.service;
+    const { label, workers } = place.service;
+    const minUp = !place.service.declaresMinimum && this.#hasHadPeer(place) ? 1 : place.service.minUp;
     this.#stoppedAtMs.set(place, truth.nowMs);
     const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
     const isRepair = wasDrained || (hadFailed && !followsFailedRestart && (!place.answers || hasFailedProbes));
@@ -52,6 +53,16 @@ export class MinimumKept {
     const count = [...reached].filter((each) => each === place || each.installed.at(-1)?.program === program).length;
     const spread = `a bad release reaches ${count} of the ${places.length} hosts of ${label}, whose minimum is ${minUp}`;
     story.expect('3-bad-release-spreads', (places.length - count) * workers >= minUp, spread);
+  }
+
+  /** A restart keeps one process of a service that had two. A clean stop outside a guarded restart looks like a scale-in. */
+  #hasHadPeer(place: Place): boolean {
+    return this.#fleet.truth.placesOf(place.service.label).some((each) => {
+      const diedMs = each.unbrokenSinceMs(deaths);
+      const isScaledIn =
+        diedMs > (this.#stoppedAtMs.get(each) ?? -1) && each.since(diedMs, deaths)[0]?.kind === 'stopped';
+      return each !== place && each.firstAnswerMs < Infinity && !isScaledIn;
+    });
   }
 
   /** Judges a plain drain that the registry has granted. A place counts with its workers, whatever its number of ids. */
