@@ -114,6 +114,7 @@ describe('a repeated import of instances', () => {
     const { consul, importAll, ports, asProgram, read } = await world();
     consul.instances = [{ name: 'web', status: 'critical' }];
     await importAll();
+    expect(JSON.stringify(await read('health/service/web'))).not.toMatch(/mark/i);
     await asProgram('service/register', { Name: 'web', Address: '192.0.2.1', Port: 81 });
     expect((await importAll('--dry-run')).out).toContain('would be skipped');
     expect((await importAll()).err).toContain('registered in Manifest (1): "web"');

@@ -4,7 +4,7 @@
  * newer, and the service must follow them. The next registration of the owner replaces both forms.
  */
 
-import type { ConsulService } from '../../replicated/consul/compat.ts';
+import { type ConsulService, importMarkOf } from '../../replicated/consul/compat.ts';
 import { environmentKey } from '../../replicated/consul/meta.ts';
 import { nodeKey } from '../../replicated/nodes/nodes.ts';
 import type { Metadata, Registration } from '../../replicated/records.ts';
@@ -30,10 +30,22 @@ export function consulServiceOf(registration: Registration): ConsulService | und
   const service = registration.compat?.consul;
   if (!service) return undefined;
   // Nobody can update the instances of a host agent or a source. Their owners always send both forms together.
+<<<<<<< ours
   if (service.hosted || registration.source !== undefined) return withShownAddresses(service);
   const current = known.get(registration) ?? withShownAddresses(withUpdates(service, registration));
+=======
+  if (!service || service.hosted || registration.source !== undefined) return service;
+  const current = known.get(registration) ?? withUpdates(withoutImportMark(service), registration);
+>>>>>>> theirs
   known.set(registration, current);
   return current;
+}
+
+/** The mark of an import is no field of Consul's API. */
+function withoutImportMark(service: ConsulService): ConsulService {
+  if (!importMarkOf(service)) return service;
+  const { ImportMark: _mark, ...others } = service.others;
+  return { ...service, others };
 }
 
 function withUpdates(registered: ConsulService, registration: Registration): ConsulService {
