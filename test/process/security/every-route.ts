@@ -136,9 +136,8 @@ async function tryEverything(way: Way) {
     join(projectDirectory, 'scripts/run-typescript.mjs'),
     join(import.meta.dirname, 'other-machine.ts'),
   ];
-  const outcomes: Outcome[] = JSON.parse(
-    await other.run(process.execPath, ...program, other.write('attempts', attempts)),
-  );
+  await other.run(process.execPath, ...program, other.write('attempts', attempts), 'outcomes');
+  const outcomes: Outcome[] = JSON.parse(readFileSync(join(other.directory, 'outcomes'), 'utf8'));
   const results = attempts.map((attempt, i) => ({ ...attempt, ...(outcomes[i] as Outcome) }));
   const succeeded = results.filter(({ method, status }) => (method === 'gRPC' ? status === 0 : status && status < 300));
   return {

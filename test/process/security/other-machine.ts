@@ -1,7 +1,7 @@
-/** This program sends the requests in a JSON file without a token, and prints the responses as JSON. */
+/** This program sends the requests in a JSON file without a token, and writes the responses to a second file. */
 
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
@@ -62,4 +62,6 @@ for (const attempt of JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')) as
   const send = async (): Promise<Outcome> => (attempt.method === 'gRPC' ? sendGrpc(attempt) : sendHttp(attempt));
   outcomes.push(await send().catch(() => ({ status: null, text: '' })));
 }
-process.stdout.write(JSON.stringify(outcomes), () => process.exit(0));
+writeFileSync(process.argv[3] ?? '', JSON.stringify(outcomes));
+// The connections are still open.
+process.exit(0);
