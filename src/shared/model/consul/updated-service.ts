@@ -30,13 +30,8 @@ export function consulServiceOf(registration: Registration): ConsulService | und
   const service = registration.compat?.consul;
   if (!service) return undefined;
   // Nobody can update the instances of a host agent or a source. Their owners always send both forms together.
-<<<<<<< ours
   if (service.hosted || registration.source !== undefined) return withShownAddresses(service);
-  const current = known.get(registration) ?? withShownAddresses(withUpdates(service, registration));
-=======
-  if (!service || service.hosted || registration.source !== undefined) return service;
-  const current = known.get(registration) ?? withUpdates(withoutImportMark(service), registration);
->>>>>>> theirs
+  const current = known.get(registration) ?? withShownAddresses(withUpdates(withoutImportMark(service), registration));
   known.set(registration, current);
   return current;
 }
