@@ -43,7 +43,14 @@ export async function serve(member: Member, method: string, target: string, body
 
 /** Returns what carries out the writes of Consul's API that a member gets from this node. */
 export function consulAgentAt({ registry }: Member, node: string): ConsulAgent {
-  return new ConsulAgent({ registry } as unknown as Services, registry.compat, node, {}, anybody as Permissions);
+  const compat = { service: registry.compat, nodeId: 'member', consulIds: 'agent' };
+  return new ConsulAgent(
+    { registry, compat } as unknown as Services,
+    registry.compat,
+    node,
+    {},
+    anybody as Permissions,
+  );
 }
 
 function resultOf(member: Member, method: string, target: string, body: unknown): Promise<unknown> {
