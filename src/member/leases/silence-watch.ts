@@ -1,5 +1,5 @@
 import { memoize } from '../../shared/base/memoize.ts';
-import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { isInGrace, isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
 import type { MassSilence } from '../../state/registry/journal/cluster-journal.ts';
@@ -58,7 +58,9 @@ export class SilenceWatch {
     if (!isTakenAsUp(instance) || nowMs >= dueMs + graceMs) return 'unhealthy';
     const hasGrace = silence !== null && nowMs < endOfGrace(silence, instance);
     const mayBeFormerPrimary = this.#mayBeFormerPrimary(instance, state);
-    if (hasGrace && isSpared(instance) && !mayBeFormerPrimary) return 'kept';
+    // A cold start leaves an instance presumed, but without the mark of the grace.
+    const lacksMark = state.position.has.graceMarks && !isInGrace(instance);
+    if (hasGrace && isSpared(instance) && !mayBeFormerPrimary) return lacksMark ? 'presumed' : 'kept';
     if (this.#countedMs + censusLastsMs < dueMs) return 'undecided';
     if (mayBeFormerPrimary) return 'unhealthy';
     // The beginning of the silence is on its way through the log.

@@ -1,6 +1,7 @@
 import { silenceCodeOf } from '../../shared/model/checks/probe-results.ts';
 import { writeReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import type { CheckState } from '../../shared/replicated/checks/checks.ts';
+import { shownPresumption } from '../../shared/replicated/conditions.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { agentCheckId, isSilence, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
@@ -22,7 +23,7 @@ export function reasonOf(event: RegistryEvent, withOutput = true): string | unde
   // Consul's reason is stored with the drain, so old events without a reason have it too.
   if (maintenance?.reason !== previous.maintenance?.reason) return maintenance?.reason;
   if (!checks) {
-    if (previous.presumed === 'up' && instance.presumed === 'unhealthy') return noHeartbeat;
+    if (shownPresumption(previous) === 'up' && instance.presumed === 'unhealthy') return noHeartbeat;
     if (type !== 'status' || status === 'up') return undefined;
     return status === 'unhealthy' ? noHeartbeat : registryRestarted;
   }

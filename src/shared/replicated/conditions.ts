@@ -6,7 +6,7 @@
 import type { CheckState } from './checks/checks.ts';
 import type { InstanceHeader } from './instance-header.ts';
 import { isEngineSilent } from './nodes/engine-check.ts';
-import type { InstanceRecord, Presumption } from './records.ts';
+import type { InstanceRecord, Presumption, StoredPresumption } from './records.ts';
 
 /**
  * - `warning`: the instance is `up`, and one of its checks has a warning, or its source reports one.
@@ -58,6 +58,8 @@ export function conditionOfAny(instance: InstanceHeader | InstanceRecord): Condi
 export interface Condition {
   readonly health: HealthState;
   readonly drain: DrainState | null;
+  /** See `isInGrace`. */
+  readonly isInGrace?: boolean | undefined;
 }
 
 export function conditionOf(instance: InstanceHeader): Condition {
@@ -65,16 +67,36 @@ export function conditionOf(instance: InstanceHeader): Condition {
   const drain = !maintenance?.draining ? null : isInMaintenance(instance) ? 'maintenance' : 'draining';
   if (isTakenAsUp(instance)) {
     const hasWarning = checks ? checks.some(isWarning) : instance.registration.reported?.warning;
-    return { health: runningState(presumed, hasWarning, checks), drain };
+    const health = runningState(presumed, hasWarning, checks);
+    return isInGrace(instance) ? { health, drain, isInGrace: true } : { health, drain };
   }
   if (status === 'unknown' && !presumed && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
-  return { health: presumed ?? status, drain };
+  return { health: shownPresumption(instance) ?? status, drain };
+}
+
+/** The output of a `ttl` check whose heartbeats are excused. */
+export const excusedOutput = 'TTL expired during a mass silence';
+
+/** Returns whether only the grace of a mass silence keeps an instance in traffic. */
+export function isInGrace({ presumed, checks }: InstanceHeader): boolean {
+  if (presumed === undefined || presumed === 'unhealthy') return false;
+  return checks ? checks.some(({ output }) => output === excusedOutput) : presumed === 'grace';
+}
+
+export function shownPresumption({ presumed }: Pick<InstanceHeader, 'presumed'>): Presumption | undefined {
+  return presumed === 'grace' ? 'up' : presumed;
 }
 
 /** Returns whether an instance or a record is `up`, or keeps the traffic that it had before a restart of the cluster. */
-export function isTakenAsUp({ status, presumed }: { status: string; presumed?: Presumption | undefined }): boolean {
-  return status === 'up' || (status === 'unknown' && (presumed === 'up' || presumed === 'warning'));
+export function isTakenAsUp({
+  status,
+  presumed,
+}: {
+  status: string;
+  presumed?: StoredPresumption | undefined;
+}): boolean {
+  return status === 'up' || (status === 'unknown' && presumed !== undefined && presumed !== 'unhealthy');
 }
 
 /** Returns whether an instance is taken as up and does not drain. */
@@ -90,7 +112,7 @@ export function servesInState(state: Pick<InstanceHeader, 'status' | 'presumed' 
 type CheckResult = Pick<CheckState, 'status' | 'output'>;
 
 function runningState(
-  presumed: Presumption | undefined,
+  presumed: StoredPresumption | undefined,
   hasWarning: boolean | undefined,
   checks: readonly CheckResult[] | undefined,
 ): HealthState {
@@ -117,7 +139,10 @@ export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, p
 export function conditionOfRecord(record: InstanceRecord): Condition {
   const { status, presumed, draining, maintenance, warning, checks, registered_at } = record;
   const drain = !draining ? null : maintenance ? 'maintenance' : 'draining';
-  if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning), checks), drain };
+  if (isTakenAsUp(record)) {
+    const health = runningState(presumed, warning || checks?.some(isWarning), checks);
+    return record.in_grace ? { health, drain, isInGrace: true } : { health, drain };
+  }
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
   if (status === 'unknown' && presumed === undefined && isNew) return { health: 'unchecked', drain };
   return { health: status === 'unknown' && presumed !== 'unhealthy' ? status : 'unhealthy', drain };

@@ -7,7 +7,7 @@ import {
   type StoredMaintenance,
   storedMaintenance,
 } from '../../shared/replicated/maintenance.ts';
-import { presumptions, type Registration, type Status } from '../../shared/replicated/records.ts';
+import { type Registration, type Status, storedPresumptions } from '../../shared/replicated/records.ts';
 import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
 
@@ -153,7 +153,7 @@ export function storedInstance<Known extends RegistrationHeader>(
   } = extras;
   const { leaderToken, presumed } = others;
   if (leaderToken !== undefined) checkCounts(leaderToken);
-  if (presumed !== undefined && !(status === 'unknown' && presumptions.includes(presumed)))
+  if (presumed !== undefined && !(status === 'unknown' && storedPresumptions.includes(presumed)))
     throw new Error(`The snapshot is damaged: an instance with the status '${status}' is presumed '${presumed}'.`);
   return Object.assign(instance, others);
 }

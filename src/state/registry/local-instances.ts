@@ -7,7 +7,7 @@ import {
   needsHeartbeats,
   statusOfChecks,
 } from '../../shared/replicated/checks/checks.ts';
-import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
+import { isTakenAsUp, shownPresumption } from '../../shared/replicated/conditions.ts';
 import { displacesPreview } from '../../shared/replicated/environment-refusals.ts';
 import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
@@ -350,7 +350,7 @@ export class LocalInstances {
     else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
     else if (instance.status === 'up')
       this.#replace(instance, renewed(instance, instance, 'unhealthy', ++this.#host.revision));
-    else if (instance.presumed === 'up') this.#presumeUnhealthy(instance);
+    else if (shownPresumption(instance) === 'up') this.#presumeUnhealthy(instance);
   }
 
   #presumeUnhealthy(instance: InstanceHeader): void {
@@ -377,9 +377,10 @@ export class LocalInstances {
     const checks = before.checks?.map((state, at) =>
       at === ofTtl ? withResult(state, heartbeatsExcused, this.#nextMoment()) : state,
     );
+    const presumed = this.#host.has.graceMarks ? 'grace' : 'up';
     if (checks) this.#setStates(before, checks, presumptionOf(before));
-    else if (before.status === 'up')
-      this.#replace(before, renewed(before, before, 'unknown', ++this.#host.revision, 'up'));
+    else if (before.presumed !== presumed)
+      this.#replace(before, renewed(before, before, 'unknown', ++this.#host.revision, presumed));
     return this.#catalog.byLease(item.leaseId);
   }
 

@@ -8,7 +8,7 @@
 import type { CheckState } from '../../shared/replicated/checks/checks.ts';
 import { conditionOf, isUnchecked } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
-import type { Presumption } from '../../shared/replicated/records.ts';
+import type { Presumption, StoredPresumption } from '../../shared/replicated/records.ts';
 import { isExcused } from './check-states.ts';
 
 /** Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first. */
@@ -26,7 +26,7 @@ export function isSpared({ presumed, checks, leaderToken }: InstanceHeader): boo
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */
 export function withPresumption<Known extends RegistrationHeader>(
   instance: InstanceHeader<Known>,
-  presumption: Presumption | undefined,
+  presumption: StoredPresumption | undefined,
 ): InstanceHeader<Known> {
   const presumed = instance.status === 'unknown' ? presumption : undefined;
   if (presumed === instance.presumed) return instance;
@@ -44,7 +44,7 @@ export function withPresumption<Known extends RegistrationHeader>(
 export function presumptionWith(
   before: InstanceHeader | undefined,
   states: readonly CheckState[],
-): Presumption | undefined {
+): StoredPresumption | undefined {
   if (!before?.presumed) return undefined;
   if (before.presumed === 'unhealthy' && before.checks)
     return states.some((state) => isUnchecked(state, before)) ? 'unhealthy' : undefined;

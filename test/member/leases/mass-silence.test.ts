@@ -3,6 +3,8 @@ import { toHostedRegistration } from '../../../src/shared/consul/hosted-registra
 import { nodeInstanceKey } from '../../../src/shared/replicated/consul/node-instance-key.ts';
 import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
+import { instanceOf } from '../../../src/state/registry/catalog/packed-registration.ts';
+import { toRecord } from '../../../src/state/registry/catalog/views.ts';
 import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../state/registry/locks/lock-commands.ts';
 import { lockStep } from '../../state/registry/locks/lock-driver.ts';
@@ -55,7 +57,9 @@ class Hosts extends LeaseWorld {
   /** Counts the instances of a service by their state. */
   states(service = 'svc'): Record<string, number> {
     const counts: Record<string, number> = {};
-    for (const { status, presumed } of this.state.catalog.byService([service])) {
+    for (const { status, presumed } of [...this.state.catalog.byService([service])].map((row) =>
+      toRecord(instanceOf(row)),
+    )) {
       const word = presumed ? `presumed ${presumed}` : status;
       counts[word] = (counts[word] ?? 0) + 1;
     }
@@ -147,8 +151,13 @@ test.each([
   expect(hosts.states()).toEqual(states);
 });
 
-test.each([false, true])('the grace ends on time under a new leader (cold start: %s)', (isCold) => {
-  const hosts = new Hosts(200);
+test.each([
+  [false, levelFor.massSilence],
+  [true, levelFor.massSilence],
+  [false, levelFor.graceMarks],
+  [true, levelFor.graceMarks],
+])('the grace ends on time under a new leader (cold start: %s, level %i)', (isCold, level) => {
+  const hosts = new Hosts(200, 6, level);
   hosts.addAgent(0);
   hosts.hear([], 100);
   hosts.lead(isCold);
@@ -158,6 +167,21 @@ test.each([false, true])('the grace ends on time under a new leader (cold start:
   expect([hosts.states(), hosts.states('db')]).toEqual([{}, { unhealthy: 1 }]);
   hosts.hear([], 1_000);
   expect(hosts.silences.slice(1)).toEqual([expect.stringContaining('stopped waiting for 6 of 6 hosts')]);
+});
+
+test('the grace marks the instances that only it keeps, also if the registry restarts before or during it', () => {
+  const hosts = new Hosts(600, 6, levelFor.graceMarks);
+  hosts.addAgent(0);
+  const markedAfter = (heard: readonly number[], seconds: number) => {
+    hosts.hear(heard, seconds);
+    const records = [...hosts.state.catalog.byService(['svc', 'db'])].map((row) => toRecord(instanceOf(row)));
+    expect(records.filter(({ status, presumed }) => (presumed ?? status) !== 'up')).toEqual([]);
+    return records.filter(({ in_grace }) => in_grace).length;
+  };
+  hosts.lead(true);
+  expect([markedAfter([], 5), markedAfter([], 30)]).toEqual([0, 7]);
+  hosts.lead(true);
+  expect([markedAfter([], 5), markedAfter([], 30), markedAfter(upTo(6), 1)]).toEqual([0, 7, 0]);
 });
 
 test.each([20, 120])('when most hosts are back after %i s, the others get their unhealthy_after', (seconds) => {

@@ -12,7 +12,7 @@ test.skipIf(cannotRun('haproxy', 'python3'))(
   'no caller loses a request in a mass silence, or when it ends',
   { timeout: 600_000 },
   async () => {
-    const site = await Site.start(manifestWith('--mass-silence-grace', '10m'));
+    const site = await Site.start(manifestWith());
     const machines = await Promise.all(
       [1, 2, 3, 4, 5, 6].map((at) => site.addMachine(`web-${at}`, { 'web.json': { service: web } })),
     );

@@ -123,6 +123,8 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     #: ``up``, ``warning`` or ``unhealthy``. After a restart of the registry, an ``unknown`` instance gets the traffic of this
     #: state: the state from before, or ``unhealthy`` if its heartbeats are overdue. Absent once there is a new observation.
     presumed: str
+    #: True if only the grace of a mass silence keeps the instance in traffic. Otherwise absent.
+    in_grace: bool
     #: The name in Consul's API in lower case, such as ``pay_api``. Absent unless that differs from ``name``.
     consul_name: str
     #: The environments that claim the service. Absent unless another environment than the instance's does. This field and

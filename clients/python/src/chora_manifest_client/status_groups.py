@@ -7,6 +7,9 @@ from typing import Any, Dict, Iterable, List, Mapping, Optional, cast
 
 from .records import WatchedRecord
 
+#: A group replaces these fields, and removes those that it lacks.
+_MARKS = ("presumed", "in_grace")
+
 _EPOCH = datetime(1970, 1, 1)
 
 
@@ -18,8 +21,7 @@ def parts_in(group: Mapping[str, Any]) -> List[WatchedRecord]:
     """
     try:
         shared = {"name": str(group["name"]), "status": str(group["status"])}
-        if group.get("presumed"):
-            shared["presumed"] = group["presumed"]
+        shared.update({field: group[field] for field in _MARKS if group.get(field)})
         revisions, times = group["revisions"], group["last_heartbeats_ms"]
         return [
             cast(WatchedRecord, {**shared, "id": str(each), "revision": int(revisions[at]), "last_heartbeat": _time(times[at])})
@@ -67,4 +69,4 @@ class ReportedRecords:
         before = self._services.get(part["name"], {}).get(part["id"])
         if before is None:
             return None
-        return cast(WatchedRecord, {**{field: value for field, value in before.items() if field != "presumed"}, **part})
+        return cast(WatchedRecord, {**{field: value for field, value in before.items() if field not in _MARKS}, **part})

@@ -16,7 +16,7 @@ export interface XdsCandidate extends Endpoint {
   readonly choice: Choice;
   /** The peer region of a copy. It is empty for a local instance. */
   readonly datacenter: string;
-  /** The result of `preferenceOf`, or 0 for a local instance that does not drain. */
+  /** The result of `preferenceOf`, or 0 for a local instance that ranks before all copies. */
   readonly preference: number;
   /** The instance's `metadata.region`. It is empty for an instance without one. */
   readonly region: string;
@@ -48,6 +48,8 @@ const maxTotalWeight = 2 ** 31;
 /** Envoy rejects a service that has a greater priority. Only a service in dozens of regions has that many. */
 const lastPriority = 128;
 
+const ofGrace = preferenceOf({ health: 'presumed', drain: null, isInGrace: true }, {});
+
 /** Finds the instances that match a name and get traffic, which the table in `shared/model/traffic.ts` decides. */
 export function* findingCandidates(
   instances: readonly Instance[],
@@ -55,6 +57,7 @@ export function* findingCandidates(
   interfaceType?: string,
 ): Sliced<XdsCandidate[]> {
   const candidates: XdsCandidate[] = [];
+  let hasLocalBeyondGrace = false;
   for (const instance of instances) {
     if (slice.isOver()) yield;
     const { registration, maintenance, registeredAtMs, status, revision } = instance;
@@ -69,7 +72,9 @@ export function* findingCandidates(
     const zone = zoneOf(registration.metadata);
     const { datacenter = '' } = registration;
     // Among local instances, the client's region counts before the status, so their rank alone decides.
-    const preference = datacenter === '' && condition.drain === null ? 0 : preferenceOf(condition, registration);
+    const isNear = datacenter === '' && condition.drain === null && !condition.isInGrace;
+    const preference = isNear ? 0 : preferenceOf(condition, registration);
+    hasLocalBeyondGrace ||= isNear;
     const upRevision = status === 'up' ? revision : 0;
     const leaderLimitMs = leaderLimitMsOf(instance);
     candidates.push({
@@ -86,7 +91,9 @@ export function* findingCandidates(
       leaderLimitMs,
     });
   }
-  return candidates;
+  if (!hasLocalBeyondGrace) return candidates;
+  // The instances in a grace then stay beside the others, so that the first one that returns does not get all calls.
+  return candidates.map((each) => (each.preference === ofGrace ? { ...each, preference: 0 } : each));
 }
 
 /** What decides the priority of an endpoint. */

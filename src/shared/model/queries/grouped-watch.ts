@@ -12,7 +12,7 @@ export interface GroupedWatchQuery extends ClusterWatchQuery {
  * Local instances of one service that got the same status. Each matched the watch's filter before its change and still
  * does, so a watcher with a copy of the state has the rest of its record. The lists have one entry for each change.
  */
-export interface StatusGroup extends Pick<InstanceRecord, 'name' | 'status' | 'presumed'> {
+export interface StatusGroup extends Pick<InstanceRecord, 'name' | 'status' | 'presumed' | 'in_grace'> {
   readonly ids: readonly string[];
   readonly revisions: readonly number[];
   /** The times of the last heartbeats, in milliseconds since the Unix epoch. */

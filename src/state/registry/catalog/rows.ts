@@ -1,6 +1,6 @@
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
-import { presumptions } from '../../../shared/replicated/records.ts';
+import { storedPresumptions } from '../../../shared/replicated/records.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import type { Renewal } from './renewal.ts';
 
@@ -34,7 +34,7 @@ const copyOfState = ({ status, presumed, maintenance, checks, leaderToken }: Row
 /** Most rows have one of these states, and share its object. */
 const plainStates: readonly RowState[] = [
   ...(['up', 'unhealthy', 'unknown'] as const).map((status) => copyOfState({ status })),
-  ...presumptions.map((presumed) => copyOfState({ status: 'unknown', presumed })),
+  ...storedPresumptions.map((presumed) => copyOfState({ status: 'unknown', presumed })),
 ];
 
 /** A routine instance changes between these two states (`routine.ts`). */

@@ -2,7 +2,7 @@ import { memoize } from '../../../shared/base/memoize.ts';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
 import type { CheckRecord } from '../../../shared/replicated/checks/checks.ts';
-import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
+import { isInGrace, isInMaintenance, shownPresumption } from '../../../shared/replicated/conditions.ts';
 import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
@@ -58,9 +58,12 @@ export function newRecord(instance: Instance): InstanceRecord {
     revision,
     lease_id: leaseId,
   };
-  const { leaderToken, presumed } = instance;
+  const { leaderToken } = instance;
+  const presumed = shownPresumption(instance);
+  const in_grace = isInGrace(instance);
   // The spreads below are slow, and after a restart of the cluster nearly every instance has `presumed`.
-  if (!maintenance && isPlain(registration)) return presumed ? Object.assign(record, { presumed }) : record;
+  if (!maintenance && !in_grace && isPlain(registration))
+    return presumed ? Object.assign(record, { presumed }) : record;
   const { checks, source, datacenter, distance } = registration;
   const consul_name = consulNameOf(registration);
   return {
@@ -74,6 +77,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     ...(datacenter && { datacenter, distance }),
     ...(registration.reported?.warning && { warning: true }),
     ...(presumed && { presumed }),
+    ...(in_grace && { in_grace }),
     ...(consul_name && { consul_name }),
   };
 }

@@ -42,7 +42,8 @@ _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
     "lease_id", "draining", "weight", *OPTIONAL_FIELDS, "leader", "leader_token",
-    "source", "datacenter", "distance", "maintenance", "warning", "presumed", "consul_name", "claims", "shared_with", "caller",
+    "source", "datacenter", "distance", "maintenance", "warning", "presumed", "in_grace",
+    "consul_name", "claims", "shared_with", "caller",
 )  # fmt: skip
 #: Only a new registration changes these fields.
 _FIXED = ("ttl", *OptionalFields.__annotations__)

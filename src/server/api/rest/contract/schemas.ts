@@ -34,7 +34,7 @@ export const schemas = {
   CurrentInstance: current,
   WatchedInstance: watched,
   StatusGroup: current
-    .pick({ name: true, status: true, presumed: true })
+    .pick({ name: true, status: true, presumed: true, in_grace: true })
     .extend({
       ids: z.array(z.string()),
       revisions: z.array(count),
