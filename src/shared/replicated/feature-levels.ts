@@ -149,6 +149,8 @@ export const levelFor = {
   serviceMinimums: 16,
   /** Each claim, session and leadership of a restored backup blocks its own lock for its ttl. */
   restoredHolders: 16,
+  /** An instance without checks is marked while only the grace of a mass silence keeps it. */
+  graceMarks: 16,
   /** A registration notes which targets of its checks are explicit, although an interface yields them too. */
   explicitTargets: 16,
 };

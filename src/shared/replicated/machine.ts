@@ -22,10 +22,10 @@ import type {
   MaintenanceUpdate,
   Metadata,
   NodeMaintenanceUpdate,
-  Presumption,
   Registration,
   RegistrationResult,
   Status,
+  StoredPresumption,
   Ttl,
 } from './records.ts';
 import type { SourceCommand, SourceResult } from './sources/source-commands.ts';
@@ -451,7 +451,7 @@ export interface Instance {
   /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
   readonly leaderToken?: number | undefined;
   /** The state whose traffic an `unknown` instance gets after a cold start or in a mass silence. Other instances lack the property. */
-  readonly presumed?: Presumption | undefined;
+  readonly presumed?: StoredPresumption | undefined;
 }
 
 /** Remembers a removed instance, so that a late heartbeat gets 410 and does not revive it (late heartbeat). */
