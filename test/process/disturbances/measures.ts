@@ -9,6 +9,8 @@ const usualNoise = {
   callsAtDrained: 0,
   /** A busy machine delays the end of a process, whereas a stop that waits for the whole grace takes 25 s. */
   stopSeconds: 5,
+  /** A read has waited for this long at most. A busy machine delays the registry's verdict. */
+  waitSeconds: 5,
   /** These responses had an end, and did not reach it. */
   cutResponses: 0,
   /** These streams were cut, and their callers got no error. */
@@ -17,6 +19,8 @@ const usualNoise = {
   refusedDrains: 0,
   /** These drains were granted although too few other processes responded. */
   unsafeDrains: 0,
+  /** These restarts stopped the last running instance of a service. */
+  outages: 0,
   /** These instances run, but are not listed as `up` at an address where they respond. */
   unreachableInstances: 0,
 } as const;

@@ -47,6 +47,10 @@ export class Program<Message> {
     this.#child.stdin.write(`${JSON.stringify(message)}\n`);
   }
 
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#child.kill(signal);
+  }
+
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#child.kill(signal);
     await this.ended;

@@ -1,6 +1,6 @@
 /**
  * The clients of the latest release and of this checkout meet the same disturbances, and the checkout must be as good as
- * the release in every figure. The registry is always that of the checkout.
+ * the release in every figure. The registry is that of the checkout, unless a case starts its own.
  *
  * `DISTURBANCE_CANDIDATE` names a commit that takes the place of the checkout's clients, and
  * `DISTURBANCE_SEED` chooses other calls. Vitest's option `-t` selects cases by their titles.
@@ -13,7 +13,9 @@ import { SimulatedRandom } from '../../simulation/random.ts';
 import { isMissing } from '../programs/program.ts';
 import { callCases } from './cases/calls.ts';
 import { drainCases } from './cases/drains.ts';
+import { frozenCases } from './cases/frozen.ts';
 import { registryCases } from './cases/registry.ts';
+import { restartCases } from './cases/restarts.ts';
 import { routeCases } from './cases/routes.ts';
 import { stopCases } from './cases/stops.ts';
 import { buildContenders, type Contender, candidateName } from './contenders.ts';
@@ -23,7 +25,15 @@ import { finishAll } from './trial.ts';
 const seed = process.env.DISTURBANCE_SEED ?? '1';
 
 // The cases that mostly wait begin first.
-const cases = [...routeCases, ...stopCases, ...drainCases, ...registryCases, ...callCases];
+const cases = [
+  ...routeCases,
+  ...stopCases,
+  ...drainCases,
+  ...restartCases,
+  ...frozenCases,
+  ...registryCases,
+  ...callCases,
+];
 
 describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, the release does no better when`, () => {
   let cluster: Cluster | undefined;

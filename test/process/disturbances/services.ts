@@ -78,7 +78,7 @@ export async function startService(
   return { program, id, address: String(interfaces.REST) };
 }
 
-type StreamPath = '/feed' | '/answer' | '/logs/short' | '/logs/long';
+export type StreamPath = '/feed' | '/quiet-feed' | '/answer' | '/pausing-answer' | '/logs/short' | '/logs/long';
 
 export interface OpenResponse {
   /** The whole body, or nothing if the response has ended with an error. */

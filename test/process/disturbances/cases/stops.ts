@@ -8,6 +8,7 @@ import {
   openResponse,
   type ServerKind,
   type Service,
+  type StreamPath,
   secondsSince,
   startService,
   timeStop,
@@ -18,11 +19,11 @@ import { type Case, makeServiceName, runVariants, type Trial } from '../trial.ts
 /** The programs keep the default grace of 25 s. */
 const olderThanGraceMs = 27_000;
 
-/** The response of `/answer` takes 12 s, and the stop begins after this time. */
+/** An answer takes 12 s, and the stop begins after this time. */
 const youngMs = 2_000;
 
-async function openOldFeed(service: Service): Promise<OpenResponse> {
-  const feed = await openResponse(service, '/feed');
+async function openOldFeed(service: Service, path: StreamPath = '/feed'): Promise<OpenResponse> {
+  const feed = await openResponse(service, path);
   const isOpen = await Promise.race([sleep(olderThanGraceMs, true), feed.body.then(() => false)]);
   if (!isOpen) throw new Error(`The feed has ended before the stop: ${service.program.errors}`);
   return feed;
@@ -32,9 +33,9 @@ async function openOldFeed(service: Service): Promise<OpenResponse> {
 const countHiddenCuts = async ({ body }: OpenResponse): Promise<number> => Number((await body) !== undefined);
 
 /** The time of this stop counts from the end of the response, so that a build gains nothing by cutting the response. */
-async function stopDuringAnswer(service: Service, isOld = false): Promise<Counts> {
-  const answer = await openResponse(service, isOld ? '/logs/long' : '/answer');
-  await sleep(isOld ? olderThanGraceMs : youngMs);
+async function stopDuringAnswer(service: Service, path: StreamPath = '/answer', ageMs = youngMs): Promise<Counts> {
+  const answer = await openResponse(service, path);
+  await sleep(ageMs);
   const stopped = timeStop(service);
   const isComplete = (await answer.body)?.includes('data: end');
   const answeredMs = performance.now();
@@ -79,10 +80,22 @@ export const stopCases: readonly Case[] = [
     title: 'a stop meets a response that streams for longer than the grace',
     run: withEachServer(async (service) => {
       await (await openResponse(service, '/logs/short')).body;
-      return stopDuringAnswer(service, true);
+      return stopDuringAnswer(service, '/logs/long', olderThanGraceMs);
     }),
   },
   { title: 'a stop meets a young response that streams', run: withEachServer(stopDuringAnswer) },
+  {
+    title: 'a stop meets a stream that pauses',
+    run: withEachServer((service) => stopDuringAnswer(service, '/pausing-answer')),
+  },
+  {
+    title: 'a stop meets an endless feed that pauses, with an old and a young subscriber',
+    run: withEachServer(async (service) => {
+      const feeds = [await openOldFeed(service, '/quiet-feed'), await openResponse(service, '/quiet-feed')];
+      const stopSeconds = await timeStop(service);
+      return { stopSeconds, hiddenCuts: Math.max(...(await Promise.all(feeds.map(countHiddenCuts)))) };
+    }),
+  },
   {
     title: 'a stop meets reads and payments',
     run: (trial) => runVariants(allServers, (kind) => stopOneOfTwo(trial, kind)),

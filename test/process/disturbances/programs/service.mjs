@@ -6,20 +6,30 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const { ManifestClient } = await import(`${process.env.BUILD_ROOT}/dist/client/index.js`);
 const { name, host, port, metadata, ttl } = JSON.parse(process.env.SERVICE);
 
-/** The number of events in each stream, which sends two events a second. */
-const eventCounts = { '/feed': Number.POSITIVE_INFINITY, '/answer': 24, '/logs/short': 1, '/logs/long': 74 };
+/** The number of events in each stream. */
+const eventCounts = {
+  '/feed': Number.POSITIVE_INFINITY,
+  '/quiet-feed': Number.POSITIVE_INFINITY,
+  '/answer': 24,
+  '/pausing-answer': 1,
+  '/logs/short': 1,
+  '/logs/long': 74,
+};
 
-async function stream(response, eventCount) {
+/** The pause after each event. The other streams send two events a second. */
+const pausesMs = { '/quiet-feed': 15_000, '/pausing-answer': 12_000 };
+
+async function stream(response, eventCount, pauseMs = 500) {
   response.writeHead(200, { 'content-type': 'text/event-stream' });
   for (let count = 0; count < eventCount && !response.destroyed; count++) {
     response.write('data: part\n\n');
-    await sleep(500);
+    await sleep(pauseMs);
   }
   response.end('data: end\n\n');
 }
 
 function respond({ method, url, headers }, response) {
-  if (url in eventCounts) return stream(response, eventCounts[url]);
+  if (url in eventCounts) return stream(response, eventCounts[url], pausesMs[url]);
   if (url === '/pid') return response.end(String(process.pid));
   const receipt = randomUUID();
   console.log(JSON.stringify({ call: headers['x-call'], method, receipt }));

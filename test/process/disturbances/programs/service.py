@@ -13,14 +13,18 @@ from typing import Any, Dict, Iterator, Optional
 from chora_manifest_client import ManifestClient
 
 SETTINGS = json.loads(os.environ["SERVICE"])
-EVENT_COUNTS = {"/answer": 24, "/logs/short": 1, "/logs/long": 74}
-STREAMS = ("/feed", *EVENT_COUNTS)
-EVENT_SECONDS = 0.5
+EVENT_COUNTS = {"/answer": 24, "/pausing-answer": 1, "/logs/short": 1, "/logs/long": 74}
+STREAMS = ("/feed", "/quiet-feed", *EVENT_COUNTS)
+PAUSES_SECONDS = {"/quiet-feed": 15, "/pausing-answer": 12}
 
 
 def make_events(path: str) -> Iterator[bytes]:
     part = b"data: part\n\n"
-    return itertools.repeat(part) if path == "/feed" else iter([part] * EVENT_COUNTS[path] + [b"data: end\n\n"])
+    return iter([part] * EVENT_COUNTS[path] + [b"data: end\n\n"]) if path in EVENT_COUNTS else itertools.repeat(part)
+
+
+def pause_after(path: str, event: bytes) -> float:
+    return PAUSES_SECONDS.get(path, 0.5) if b"part" in event else 0.5
 
 
 def issue_receipt(call: Optional[str], method: str) -> bytes:
@@ -51,7 +55,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         for event in make_events(self.path):
             self.wfile.write(b"%x\r\n%b\r\n" % (len(event), event))
-            time.sleep(EVENT_SECONDS)
+            time.sleep(pause_after(self.path, event))
         self.wfile.write(b"0\r\n\r\n")
 
 
@@ -64,7 +68,7 @@ async def application(scope: Dict[str, Any], receive: Any, send: Any) -> None:
     await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
     for event in make_events(scope["path"]):
         await send({"type": "http.response.body", "body": event, "more_body": True})
-        await asyncio.sleep(EVENT_SECONDS)
+        await asyncio.sleep(pause_after(scope["path"], event))
     await send({"type": "http.response.body"})
 
 
