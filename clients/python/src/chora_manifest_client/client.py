@@ -136,7 +136,7 @@ class ManifestClient(SyncManifestClient):
         It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
         registry rejects the registration, the error is logged at once, and raised at the end of the block.
         """
-        given: ServeOptions = {"keep_trying": True, **options}
+        given: Dict[str, Any] = {"keep_trying": True, **options}
         service = Definition(name, version, given, self._addresses, self._own.name, self._read_status)
         return port_block(self.registered_async, service, port)
 
