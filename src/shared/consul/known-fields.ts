@@ -28,7 +28,7 @@ export const embeddedCheckFields = names(
 
 export const standaloneCheckFields = [...names('ID', scope), ...embeddedCheckFields];
 
-/** Some clients send the whole definition of a TTL check as its update. */
+/** The command `import consul` of 0.8.0 sends the whole definition of a TTL check as its update. */
 export const checkUpdateFields = names('Status Output', 'CheckID Name Notes TTL');
 
 export const weightsFields = names('Passing Warning');

@@ -29,7 +29,7 @@ interface Target extends Health {
   readonly ports: readonly Port[];
   readonly zone?: string | undefined;
   /** Only a pod has this field. */
-  readonly pod?: { readonly uid?: string | undefined } | undefined;
+  readonly pod?: { readonly uid: string | undefined; readonly version: string } | undefined;
 }
 
 /**
@@ -110,7 +110,9 @@ class InstanceCollector {
     const instance: SourceInstance = {
       name: this.#name,
       id,
-      version: target.pod ? this.#versions.versionOf({ id, host: target.host, ...target.pod }, version) : version,
+      version: target.pod
+        ? this.#versions.versionOf({ id, host: target.host, uid: target.pod.uid }, target.pod.version)
+        : version,
       interfaces,
       metadata: {
         kubernetes_namespace: namespace,
@@ -171,7 +173,7 @@ function missingSlices(service: Service, slices: readonly EndpointSlice[]): stri
   );
 }
 
-function versionOf({ metadata }: Service): string {
+function versionOf({ metadata }: Service | EndpointSlice): string {
   const label = metadata.labels?.[labels.version] ?? '';
   return /^\d/.test(label) && semver.parse(label) !== null ? label : noVersion;
 }
@@ -218,13 +220,15 @@ function podsOf(service: Service, slices: readonly EndpointSlice[]): Target[] {
     const { addressType } = slice;
     const ports = slice.ports ?? [];
     const numbers = numbersOf(ports);
+    // Kubernetes copies the labels of a Service to its slices. A new pod can arrive here before the new label of the Service.
+    const version = versionOf(slice.metadata.labels?.[labels.version] === undefined ? service : slice);
     for (const endpoint of slice.endpoints ?? []) {
       const [host] = endpoint.addresses;
       if (host === undefined) continue;
       const name = endpoint.targetRef?.name ?? host;
       if ((families.get(name) ?? addressType) !== addressType) continue;
       families.set(name, addressType);
-      const pod = endpoint.targetRef && { uid: endpoint.targetRef.uid };
+      const pod = endpoint.targetRef && { uid: endpoint.targetRef.uid, version };
       const target = { name, host, pod, ports, zone: endpoint.zone, ...healthOf(endpoint) };
       const known = pods.get(`${name} ${numbers}`);
       if (!known || rankOf(target) < rankOf(known)) pods.set(`${name} ${numbers}`, target);
