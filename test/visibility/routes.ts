@@ -186,6 +186,8 @@ function consulBodyOf(path: string, { life, node, random }: Topic): unknown {
       instances: [{ name: life.name, id: life.id, lease_id: 1, results: [] }],
     },
     '/catalog/register': { Node, Address: '10.9.0.2', Service: { ...Service, Service: 'web' } },
+    '/agent/batch/native': [{ name: life.name, id: life.id, version: '1.0.0', interfaces: { TCP: '10.9.0.2:80' } }],
+    '/agent/batch/consul': [{ ...Service, Name: 'web' }],
     '/catalog/import': {
       instances: [{ node: host, service: { ...Service, Name: 'web' }, maintenance: null, is_node_down: false }],
       dry_run: false,

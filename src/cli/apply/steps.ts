@@ -12,9 +12,11 @@ import { minUpProblem } from '../../shared/model/drains/minimum-texts.ts';
 import { ownedBySource } from '../../shared/model/sources/source-errors.ts';
 import { takenIdError, takesForeignId } from '../../shared/model/taken-ids.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { inAllEnvironments } from '../options/command-client.ts';
 import { emptyVariableWarning } from '../options/command-environment.ts';
 import { parallelRequests } from '../terminal/bulk-work.ts';
 import { usageError } from '../terminal/exit-codes.ts';
+import type { BatchedWrites } from './batched-writes.ts';
 import { bodyToSend, changedFields, differencesOf, type FileDifference, hasHiddenParts } from './changed-fields.ts';
 import { leftBehindWarning, moveWarning, replacementRefusal, replacementWarning, twinRefusal } from './default-ids.ts';
 import type { Findable } from './lookups.ts';
@@ -56,6 +58,7 @@ export interface Step {
 export async function nativeSteps(
   given: readonly FileEntry[],
   client: ManifestClient,
+  batches: BatchedWrites,
   isDryRun = false,
 ): Promise<readonly Step[]> {
   const names = given.map(({ complete }) => complete.name);
@@ -87,7 +90,7 @@ export async function nativeSteps(
         if (before.source !== undefined) throw ownedBySource(before, before.source);
         return predicted(changesOf(entry, before), differencesOf(entry, before));
       },
-      write: () => written(client, entry, before),
+      write: () => written(client, batches, entry, before),
     };
   });
 }
@@ -180,8 +183,20 @@ export async function listedInstances(
   client: ManifestClient,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, InstanceRecord>> {
-  const lists = await inParallel([...new Set(names)], parallelRequests, (name) => client.getInstances(name));
-  return new Map(lists.flat().map((record) => [keyOf(record), record]));
+  const wanted = new Set(names);
+  const records = (await isListCheaper(client, wanted.size))
+    ? (await client.list()).filter(({ name }) => wanted.has(name))
+    : (await inParallel([...wanted], parallelRequests, (name) => client.getInstances(name))).flat();
+  return new Map(records.map((record) => [keyOf(record), record]));
+}
+
+/** One request costs about as much as reading this many instances. */
+const instancesPerRequest = 30;
+
+async function isListCheaper(client: ManifestClient, lookups: number): Promise<boolean> {
+  if (lookups <= parallelRequests) return false;
+  const { total } = (await client.calls.list({ ...inAllEnvironments({}), limit: 1 })).value;
+  return total < instancesPerRequest * lookups;
 }
 
 /** The outcome of a dry run for an instance that exists. */
@@ -193,21 +208,23 @@ export function predicted(changed: readonly string[], differences: readonly File
 /** A written entry that looks unchanged is sent too, because only the registry sees all of it. An unchanged instance keeps its lease. */
 async function written(
   client: ManifestClient,
+  batches: BatchedWrites,
   entry: FileEntry,
   before: InstanceRecord | undefined,
 ): Promise<StepOutcome> {
   const update = before && updateFor(entry, before);
   if (update) {
     const changed = changesOf(entry, before);
-    if (changed.length > 0) await client.update(update);
+    if (changed.length > 0) await batches.alone(() => client.update(update));
     return predicted(changed, []);
   }
-  const registered = await client.registerQuietly(bodyToSend(entry, before));
+  const body = bodyToSend(entry, before);
+  const registered = await batches.send(body, () => client.registerQuietly(body));
   // An unchanged entry prints no warnings, because a job that applies the same files again would repeat them for ever.
   if (!registered.created && registered.lease_id === before?.lease_id) return { result: 'unchanged' };
   warnOnce(registered);
   if (!registered.created) return { result: 'changed', changed: before ? changedFields(entry, before) : [] };
   const maintenance = maintenanceFor(entry);
-  if (maintenance) await client.setMaintenance(maintenance);
+  if (maintenance) await batches.alone(() => client.setMaintenance(maintenance));
   return { result: 'created' };
 }

@@ -1,10 +1,10 @@
 import { batchesOf } from '../../shared/base/batches.ts';
+import { batchLimits } from '../../shared/consul/apply-batches.ts';
 import {
   type ImportResult,
   type InstanceCopy,
   importPath,
   importResults,
-  maxInstancesPerImport,
 } from '../../shared/consul/import-requests.ts';
 import {
   type HealthEntry,
@@ -40,9 +40,6 @@ export interface CopySettings {
   onForbidden(): void;
 }
 
-/** A member accepts a body of 64 KiB. */
-const bytesPerRequest = 60 * 1024;
-
 export const movedWarning = 'It is registered in Manifest.';
 
 /** One instance on its way. The registry can refuse its probes one by one, and their status is then copied instead. */
@@ -61,8 +58,8 @@ export async function copyInstances(entries: readonly HealthEntry[], settings: C
   const attempts = entries.map((entry): Attempt => ({ entry, refused: new Map() }));
   for (let open = attempts; open.length > 0; open = open.filter(({ outcome }) => !outcome)) {
     const plans = open.map((attempt) => ({ attempt, ...planOf(attempt, settings.validSeconds) }));
-    const sizeOf = ({ copy }: (typeof plans)[number]) => Buffer.byteLength(JSON.stringify(copy)) + 1;
-    for (const batch of batchesOf(plans, { maxItems: maxInstancesPerImport, maxSize: bytesPerRequest, sizeOf })) {
+    const sizeOf = ({ copy }: (typeof plans)[number]) => batchLimits.sizeOf(copy);
+    for (const batch of batchesOf(plans, { ...batchLimits, sizeOf })) {
       const copies = batch.map(({ copy }) => copy);
       const results = await send(copies, settings);
       for (const [at, { attempt, copied }] of batch.entries()) settle(attempt, results[at], copied, settings);
@@ -100,7 +97,11 @@ async function send(instances: InstanceCopy[], { manifest, isDryRun }: CopySetti
   const response = await manifest.send(request);
   if (response.status === 501) {
     const message = `${manifest.url} cannot mark imported instances, so an import could overwrite newer ones`;
-    throw new CommandError(message, exitCodes.failure, 'set --url to a member of this release, and not to a gateway');
+    throw new CommandError(
+      message,
+      exitCodes.failure,
+      'set --url to a member of this release, and not to a gateway or a host agent',
+    );
   }
   manifest.throwIfUnusable(response);
   const results = readBody(response, importResults.length(instances.length));

@@ -3,6 +3,9 @@ import { isObject, plain } from './file-definitions.ts';
 import { secondsOf } from './go-duration.ts';
 import { refuseOtherNamespace } from './namespaces.ts';
 
+/** Each registration is read with the same few lists of fields. */
+const allowedKeys = new WeakMap<readonly string[], ReadonlySet<string>>();
+
 /**
  * A JSON object as Consul reads it: the case of a key and its underscores do not matter, and `null` counts as absent.
  * A field that is absent has Go's zero value. Each method throws `validation_error` for another type.
@@ -18,7 +21,8 @@ export class Fields {
   constructor(object: unknown, known: readonly string[], path = '') {
     this.#path = path;
     if (!isObject(object)) throw invalid(`${path.slice(0, -1) || 'The body'} must be a JSON object.`);
-    const allowed = new Set(known.map(plain));
+    const allowed = allowedKeys.get(known) ?? new Set(known.map(plain));
+    allowedKeys.set(known, allowed);
     for (const [key, value] of Object.entries(object)) {
       if (value === null || value === undefined) continue;
       if (!allowed.has(plain(key))) throw unknownField(key, known, path);

@@ -2,10 +2,10 @@
 
 import { z } from 'zod';
 import { isLoopback } from '../base/loopback.ts';
+import { batchLimits } from './apply-batches.ts';
 import { invalid } from './fields.ts';
 
 export const importPath = '/catalog/import';
-export const maxInstancesPerImport = 100;
 
 const copy = z.strictObject({
   node: z.strictObject({ name: z.string().max(512), address: z.string().max(512) }),
@@ -17,7 +17,7 @@ const copy = z.strictObject({
   is_node_down: z.boolean(),
 });
 
-const request = z.strictObject({ instances: z.array(copy).max(maxInstancesPerImport), dry_run: z.boolean() });
+const request = z.strictObject({ instances: z.array(copy).max(batchLimits.maxItems), dry_run: z.boolean() });
 
 export type InstanceCopy = z.infer<typeof copy>;
 export type ImportRequest = z.infer<typeof request>;

@@ -1,5 +1,6 @@
 import type { ManifestClient } from '../../../client/index.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { BatchedWrites, parallelSteps } from '../../apply/batched-writes.ts';
 import type { FileDifference } from '../../apply/changed-fields.ts';
 import { readInputFiles } from '../../apply/input-files.ts';
 import { entriesIn } from '../../apply/services-file.ts';
@@ -9,7 +10,7 @@ import { consulApiOfMembers } from '../../consul/connect.ts';
 import { filesOfConsul, servicesInConsulFiles } from '../../consul/service-files.ts';
 import { consulSteps } from '../../consul/service-steps.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor, membersIn } from '../../options/connection-options.ts';
-import { inBulk, parallelRequests } from '../../terminal/bulk-work.ts';
+import { inBulk } from '../../terminal/bulk-work.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, commandErrorOf, usageError } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -76,10 +77,13 @@ async function apply(paths: readonly string[], flags: ApplyFlags, io: CommandIo)
   if (ofConsul.length > 0 && entries.length + services.length === 0) {
     throw usageError("Consul's files define no service, so nothing was applied");
   }
-  const steps = await atFirstMember(urls, flags, async (client, url) => [
-    ...(await nativeSteps(entries, client, flags.dryRun)),
-    ...(await consulSteps(services, client, await consulApiOfMembers([url], flags))),
-  ]);
+  const steps = await atFirstMember(urls, flags, async (client, url) => {
+    const api = await consulApiOfMembers([url], flags);
+    return [
+      ...(await nativeSteps(entries, client, new BatchedWrites(api, 'native'), flags.dryRun)),
+      ...(await consulSteps(services, client, api)),
+    ];
+  });
   await carryOut(steps, flags, io);
 }
 
@@ -131,7 +135,7 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
   try {
     await inBulk(steps[0]?.isRefusal ? steps.slice(0, 1) : steps, io, {
       unit: 'entries',
-      limit: parallelRequests,
+      limit: parallelSteps,
       run,
       report,
     });

@@ -2,7 +2,7 @@ import { Argument } from 'commander';
 import { z } from 'zod';
 import { batchesOf } from '../../../shared/base/batches.ts';
 import { groupBy } from '../../../shared/base/groups.ts';
-import { maxInstancesPerImport } from '../../../shared/consul/import-requests.ts';
+import { batchLimits } from '../../../shared/consul/apply-batches.ts';
 import type { HealthEntry } from '../../../shared/consul/imported.ts';
 import { serversService } from '../../../shared/consul/members-alias.ts';
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
@@ -138,7 +138,7 @@ async function copyAll(
   };
   const print = async () =>
     io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
-  const batches = batchesOf(planned, { maxItems: maxInstancesPerImport, maxSize: planned.length, sizeOf: () => 1 });
+  const batches = batchesOf(planned, { maxItems: batchLimits.maxItems, maxSize: planned.length, sizeOf: () => 1 });
   await inBulk(batches, io, {
     unit: 'instances',
     limit: parallelBatches,
@@ -153,8 +153,10 @@ async function copyAll(
   return copies;
 }
 
+const textMap = z.record(z.string(), z.string());
+
 const metaOf = ({ Service }: HealthEntry): Readonly<Record<string, string>> =>
-  z.record(z.string(), z.string()).safeParse(Service.Meta).data ?? {};
+  textMap.safeParse(Service.Meta).data ?? {};
 
 function inEnvironmentOfCommand(entry: HealthEntry): HealthEntry {
   const { Service } = entry;

@@ -10,10 +10,12 @@ import {
   initialCoordinate,
   unknown,
 } from '../../../shared/consul/agent-api.ts';
+import { batchLimits, batchPaths } from '../../../shared/consul/apply-batches.ts';
 import { parseCatalogRegistration, parseCatalogRemoval } from '../../../shared/consul/catalog-requests.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../../shared/consul/definitions.ts';
 import { importPath, parseImportRequest } from '../../../shared/consul/import-requests.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
+import { isViaAgent } from '../../../shared/listeners/agent-protocol.ts';
 import type { ListingScope } from '../../../shared/model/consul/compat-service.ts';
 import { parseConfirmation, parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
 import type { MemberStatus } from '../../../shared/model/service.ts';
@@ -275,6 +277,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       keepsChecks: !flagOf(request, 'replace-existing-checks'),
     })),
     ...hostedRoutes(options),
+    ...bulkRoutes(options),
     write('service/deregister/*', operations.deregisterConsulService, (request) => ({
       id: restOfPath(request, 'service ID'),
     })),
@@ -304,10 +307,6 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       await request.call.run(operations.registerConsulService, input);
       sendJson(reply, true);
     }),
-    // Consul has no such route. Only `import consul` calls it.
-    route('PUT', importPath, operations.importConsulServices, async (request, reply) =>
-      sendJson(reply, await request.call.run(operations.importConsulServices, parseImportRequest(request.body))),
-    ),
     route('PUT', '/catalog/deregister', operations.deregisterConsulNode, async (request, reply) => {
       const { datacenter, ...input } = parseCatalogRemoval(request.body);
       requireDatacenter(request, datacenter, options);
@@ -315,6 +314,46 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       sendJson(reply, true);
     }),
   ];
+}
+
+/** Consul has no such routes. Only the commands `import consul` and `apply` call them. */
+function bulkRoutes(options: CompatOptions): ServedRoute[] {
+  const { importConsulServices, register, registerConsulService } = operations;
+  const bulk = (path: string, operation: Operation, resultOf: (request: RestRequest) => Eventually<unknown>) =>
+    route('PUT', path, operation, async (request, reply) => {
+      // A host agent would have to give each registration its environment, or to keep it registered itself.
+      if (isViaAgent(request.headers.via ?? ''))
+        throw new RegistryError('not_found', 'A host agent takes no batches. Send the request to a member.');
+      sendJson(reply, await resultOf(request));
+    });
+  return [
+    bulk(importPath, importConsulServices, ({ call, body }) =>
+      call.run(importConsulServices, parseImportRequest(body)),
+    ),
+    bulk(batchPaths.native, register, (request) =>
+      runEach(request, async (body) => {
+        const { result, warnings } = await request.call.run(register, body);
+        return warnings.length > 0 ? { ...result, warnings } : result;
+      }),
+    ),
+    bulk(batchPaths.consul, registerConsulService, (request) =>
+      runEach(request, async (body) => {
+        const agent = resolveAgent(request, options);
+        const service = parseService(body, agent, defaultAddressOf(request, options));
+        await request.call.run(registerConsulService, { agent, service, keepsChecks: false });
+        return true;
+      }),
+    ),
+  ];
+}
+
+/** Runs the writes of a batch together, so that they share their writes to the disk. A write that fails yields `null`. */
+function runEach({ body, headers }: RestRequest, write: (body: unknown) => Promise<unknown>): Promise<unknown[]> {
+  if (!Array.isArray(body) || body.length > batchLimits.maxItems || headers['idempotency-key'] !== undefined) {
+    const message = `The body must be a list of at most ${batchLimits.maxItems} registrations, without an Idempotency-Key.`;
+    throw new RegistryError('validation_error', message);
+  }
+  return Promise.all(body.map((each) => write(each).catch(() => null)));
 }
 
 /** A write that was meant for another datacenter must not change this one. */
