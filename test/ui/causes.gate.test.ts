@@ -17,16 +17,17 @@ describeInBrowser('the causes in the web UI', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('let the user retire a crashed service, but not in its first ten minutes', async () => {
+  it('let the user retire a crashed service, which the page advises only after ten minutes', async () => {
     // A real registry always lists its members. An empty one stops advancing the time of its log after ten minutes.
     const bystander = { name: 'db', version: '1.0.0', interfaces: { SQL: 'db.example:5432' }, permanent: true };
     await using registry = await startWith([...instancesOf('billing', 1), bystander]);
     await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.locator('.why.lasting').waitFor();
-    expect(await page.locator('main').textContent()).not.toContain('expect');
+    expect(await page.locator('main').textContent()).not.toContain('chora-manifest expect');
     await registry.advance(610_000);
     await page.reload();
+    await page.getByText('chora-manifest expect billing 0').waitFor();
     await page.getByRole('button', { name: 'Set expected number' }).click();
     await page.getByRole('button', { name: 'Retire' }).click();
     await headline(page, 'billing is not running.').waitFor();

@@ -56,6 +56,7 @@ describeInBrowser('the page Keys', () => {
     await link(page, 'All keys').click();
     await link(page, 'binary').click();
     await button(page, 'Edit').click();
+    await page.getByRole('radio', { name: 'Base64' }).check();
     await valueField(page).fill('not base64!');
     await button(page, 'Save').click();
     await page.getByText('The text is not base64').waitFor();

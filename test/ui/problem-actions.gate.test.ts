@@ -67,9 +67,9 @@ describeInBrowser('the action of a problem', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    expect((await run(await open(page, 'Find out why', 'billing'))).stdout).toContain('unhealthy');
-    expect(await open(page, 'Find out why', 'mail')).toContain('chora-manifest wait mail');
-    expect(await open(page, 'Find out why', 'web')).toContain('chora-manifest watch web');
+    expect((await run(await open(page, 'What to do', 'billing'))).stdout).toContain('unhealthy');
+    expect(await open(page, 'How to restart', 'mail')).toContain('chora-manifest wait mail');
+    expect(await open(page, 'What to do', 'web')).toContain('chora-manifest watch web');
     await page.getByText('Start new instances in the same environment').waitFor();
     const waiting = await open(page, 'How to start', 'pdf');
     await expectAccessible(page);

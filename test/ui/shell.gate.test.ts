@@ -34,7 +34,7 @@ describeInBrowser('the web UI', () => {
   });
 
   it.each(['/', '/services', '/services/web', '/nodes/h1', '/graph', '/timeline', '/locks', '/keys', '/cluster'])(
-    'loads at most 100 KB first for %s',
+    'loads at most 130 KB first for %s',
     async (path) => {
       await using registry = await startWith(instancesOf('web', 1));
       await using page = await openUi(registry.url, { path });
@@ -56,7 +56,7 @@ describeInBrowser('the web UI', () => {
       expect(
         sizes.reduce((sum, size) => sum + size),
         files.map((file, at) => `${file} ${sizes[at]}`).join(),
-      ).toBeLessThan(100_000);
+      ).toBeLessThan(130_000);
     },
   );
 

@@ -1,3 +1,4 @@
+import { isCrash } from '../../shared/replicated/causes/recorded-reasons.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf, keepsRegistration, serviceOf } from '../../state/registry/catalog/packed-events.ts';
 import { memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
@@ -175,8 +176,8 @@ export function memoryReplacedBy(event: RegistryEvent): number {
   return previous ? memoryOfHeader(previous.registration) : 0;
 }
 
-/** Whether an instance became unhealthy or expired. */
+/** Whether an instance became unhealthy, expired or crashed. */
 export function isFailure(event: RegistryEvent): boolean {
   const { type, instance } = eventHeaderOf(event);
-  return type === 'expired' || (type === 'status' && instance.status === 'unhealthy');
+  return type === 'expired' || (type === 'status' && instance.status === 'unhealthy') || isCrash(event);
 }

@@ -132,7 +132,7 @@ function* counting(
   const interval_seconds = lengthOfInterval(toMs - fromMs);
   const intervals = new Map<number, Counts>();
   let failures = 0;
-  /** The leases that became unhealthy in these events. Their later expiry does not count as a second failure. */
+  /** The leases that became unhealthy in these events. Their later expiry or crash does not count as a second failure. */
   const unhealthy = new Set<number>();
   for (const event of events) {
     if (slice.isOver()) yield;
@@ -141,7 +141,7 @@ function* counting(
     if (counts.changes === 0) intervals.set(number, counts);
     counts.changes++;
     if (!isFailure(event)) continue;
-    if (event.type !== 'expired') unhealthy.add(eventHeaderOf(event).instance.leaseId);
+    if (event.type === 'status') unhealthy.add(eventHeaderOf(event).instance.leaseId);
     else if (unhealthy.delete(event.instance.leaseId) && event.previous?.status === 'unhealthy') continue;
     counts.failures++;
     failures++;

@@ -52,11 +52,17 @@ export function commonDifferences(change: PastChange): readonly Difference[] {
 
 /**
  * Converts a field of a record to text. The objects `interfaces`, `metadata` and `ttl` give one entry for each of their
- * keys.
+ * keys, and so does each object inside them.
  */
 export function fieldsOf(field: string, value: unknown): ReadonlyMap<string, string> {
   if (!groups.has(field)) return new Map([[field, textOf(value)]]);
-  return new Map(Object.entries(value ?? {}).map(([key, each]) => [`${field}.${key}`, textOf(each)]));
+  return new Map(entriesOf(field, value ?? {}));
+}
+
+function entriesOf(path: string, value: unknown): (readonly [string, string])[] {
+  const isObject = (each: unknown): each is object => typeof each === 'object' && each !== null;
+  if (!isObject(value) || (Array.isArray(value) && !value.some(isObject))) return [[path, textOf(value)]];
+  return Object.entries(value).flatMap(([key, each]) => entriesOf(`${path}.${key}`, each));
 }
 
 /** Formats the result of a check, for example as `critical (HTTP 503)`. */

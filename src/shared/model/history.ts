@@ -56,7 +56,8 @@ export interface ChangesInInterval {
   readonly at: string;
   readonly changes: number;
   /**
-   * The number of changes in which an instance became `unhealthy` or expired. An instance that did both counts once.
+   * The number of changes in which an instance became `unhealthy`, expired or crashed. The removal of an unhealthy
+   * instance does not count again.
    */
   readonly failures: number;
 }
@@ -69,8 +70,8 @@ export interface HistoryPage {
   /** The number of all matching changes after `begins_after`, regardless of grouping and paging. */
   readonly total: number;
   /**
-   * The number of changes among `total` in which an instance became `unhealthy` or expired. An instance that did both
-   * counts once.
+   * The number of changes among `total` in which an instance became `unhealthy`, expired or crashed. The removal of an
+   * unhealthy instance does not count again.
    */
   readonly failures: number;
   /**

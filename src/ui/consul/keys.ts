@@ -10,12 +10,26 @@ import { fromBase64, toBase64 } from './values.ts';
 
 export type StoredKey = Pick<KeyEntry, 'key' | 'value' | 'flags' | 'modifyIndex' | 'session'>;
 
+export type ListedKey = Pick<StoredKey, 'key' | 'modifyIndex'> & { readonly session: string | undefined };
+
 /** Returns the full names of the keys and folders directly in a folder. The name of a folder ends with `/`. */
 export async function listFolder(folder: string): Promise<readonly string[]> {
-  const prefix = listablePrefix(folder);
-  const path = prefix.split('/').map(encodeURIComponent).join('/');
-  const text = await askConsul('GET', `kv/${path}?keys${prefix === folder ? '&separator=/' : ''}&${freshness()}`);
-  return namesInFolder(JSON.parse(text || '[]'), folder);
+  const separator = listablePrefix(folder) === folder ? '&separator=/' : '';
+  return namesInFolder(await readBelow(folder, `keys${separator}`), folder);
+}
+
+/** Returns all keys in a folder and in its subfolders. */
+export async function readTree(folder: string): Promise<readonly ListedKey[]> {
+  const entries = await readBelow<{ Key: string; ModifyIndex: number; Session?: string }>(folder, 'recurse');
+  return entries
+    .filter(({ Key }) => Key.startsWith(folder))
+    .map(({ Key: key, ModifyIndex: modifyIndex, Session: session }) => ({ key, modifyIndex, session }));
+}
+
+/** The result can have further keys if a URL cannot hold the whole name of the folder. */
+async function readBelow<Entry>(folder: string, parameters: string): Promise<readonly Entry[]> {
+  const path = listablePrefix(folder).split('/').map(encodeURIComponent).join('/');
+  return JSON.parse((await askConsul('GET', `kv/${path}?${parameters}&${freshness()}`)) || '[]');
 }
 
 /** @returns `null` if the key does not exist */
@@ -42,6 +56,10 @@ export function writeKey(key: string, value: Uint8Array, seen: StoredKey | null)
 /** @returns `false` if the key has another version than `seen`, in which case it was not deleted */
 export function deleteKey(seen: StoredKey): Promise<boolean> {
   return isApplied(JSON.stringify({ Verb: 'delete-cas', Key: seen.key, Index: seen.modifyIndex }));
+}
+
+export async function deleteTree(folder: string): Promise<void> {
+  await isApplied(JSON.stringify({ Verb: 'delete-tree', Key: folder }));
 }
 
 async function isApplied(step: string): Promise<boolean> {

@@ -7,6 +7,8 @@ const byteOrderMark = '\uFEFF';
 /** Says how the text in an editor becomes bytes. A text field has only LF as its line ending. */
 export type Format = 'base64' | { readonly hasBom: boolean; readonly lineEnding: '\n' | '\r\n' };
 
+export const plainText: Format = { hasBom: false, lineEnding: '\n' };
+
 export interface EditableValue {
   readonly text: string;
   readonly format: Format;
@@ -49,8 +51,15 @@ export function toEditable(bytes: Uint8Array): EditableValue {
   return { text: toBase64(bytes), format: 'base64' };
 }
 
-/** @throws DOMException if the format is base64, and the text is not */
+/** `atob` also accepts spaces and missing padding, and so most sentences. Only line breaks may differ here. */
+function fromTypedBase64(text: string): Uint8Array {
+  const bytes = fromBase64(text);
+  if (toBase64(bytes) !== text.trim().replaceAll('\n', '')) throw new Error('The text is not base64.');
+  return bytes;
+}
+
+/** @throws Error if the format is base64, and the text is not */
 export function toBytes({ text, format }: EditableValue): Uint8Array {
-  if (format === 'base64') return fromBase64(text);
+  if (format === 'base64') return fromTypedBase64(text);
   return new TextEncoder().encode((format.hasBom ? byteOrderMark : '') + text.replaceAll('\n', format.lineEnding));
 }

@@ -99,6 +99,11 @@ document.addEventListener('keydown', (event) => {
   input.focus();
 });
 
+// Only a member serves the web UI beside the manual. A copy on a disk or on another site gets no link.
+if (/^https?:.*\/manual\/search\.js$/.test(top)) {
+  area.after(Object.assign(element('a', 'Web UI'), { href: new URL('../ui/', top).href, className: 'to-ui' }));
+}
+
 // The sidebar is longer than the window, so it scrolls to the current page.
 const sidebar = document.querySelector('nav') as HTMLElement;
 sidebar.scrollTop = (sidebar.querySelector<HTMLElement>('[aria-current]')?.offsetTop ?? 0) - sidebar.clientHeight / 3;

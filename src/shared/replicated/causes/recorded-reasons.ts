@@ -180,6 +180,11 @@ export function isCrashReason(reason: RecordedReason | undefined): reason is Cra
   return reason?.kind === 'killed' || reason?.kind === 'exception' || reason?.kind === 'out-of-memory';
 }
 
+/** Returns whether a change is the deregistration of a process that failed. */
+export function isCrash(change: { readonly type: string; readonly reason?: string | undefined } | undefined): boolean {
+  return change?.type === 'deregistered' && isCrashReason(readReason(change.reason));
+}
+
 export function silenceText(node: string): string {
   return `the agent of ${node} stopped sending heartbeats`;
 }

@@ -1,8 +1,8 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { maxValueBytes } from '../../../shared/replicated/keys/keys.ts';
 import { listablePrefix } from '../../consul/key-names.ts';
 import { readKey, writeKey } from '../../consul/keys.ts';
-import { type Format, isSameValue, toBytes } from '../../consul/values.ts';
+import { type Format, isSameValue, plainText, toBytes, toEditable } from '../../consul/values.ts';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { count } from '../../parts/words.ts';
 import type { Draft } from './drafts.ts';
@@ -17,12 +17,24 @@ interface EditorProps {
   readonly onEnd: (isSaved: boolean) => void;
 }
 
+const shownAsBase64 =
+  'The value is shown as base64, because a text field cannot keep binary data, mixed line endings or control characters.';
+const missingChoice = 'Choose Text or Base64, so that the registry stores what you mean.';
+
 /** Saves with compare-and-set. After a conflict, it keeps the user's text, and shows the stored value beside it. */
 export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
   const { key, text, format, seen, hasConflict } = draft;
   const form = useRef<HTMLFormElement>(null);
   const [isSending, setSending] = useState(false);
   const [failure, setFailure] = useState<string | null>(null);
+  // Many words are valid base64 too, so only the user can say what has been typed over a binary value.
+  const [hasChoice, setHasChoice] = useState(format !== 'base64');
+  const formats = useMemo(() => formatsFor(seen), [seen]);
+  const choose = (chosen: Format) => {
+    setHasChoice(true);
+    setFailure(null);
+    onChange({ ...draft, format: chosen });
+  };
   useLayoutEffect(() => form.current?.querySelector<HTMLElement>('input, textarea')?.focus(), []);
   // A conflict moves the focus into the text, so that pressing Enter again does not replace the stored value.
   useLayoutEffect(() => {
@@ -38,7 +50,7 @@ export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
   const submit = (event: Event) => {
     event.preventDefault();
     if (isSending) return;
-    const problem = problemOf(draft, isNew);
+    const problem = hasChoice || !draft.isChanged ? problemOf(draft, isNew) : missingChoice;
     setFailure(problem);
     if (problem) return;
     setSending(true);
@@ -66,7 +78,7 @@ export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
           </label>
         )}
         <label class="field">
-          {format === 'base64' ? 'Value in base64' : 'Value'}
+          Value
           {/* Some browsers send the text to a server to check its spelling, and a value can be a secret. */}
           <textarea
             rows={14}
@@ -78,7 +90,21 @@ export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
             onInput={({ currentTarget }) => onChange({ ...draft, text: currentTarget.value, isChanged: true })}
           />
         </label>
-        <p class="soft">{formatText(format)}</p>
+        <fieldset class="buttons" disabled={isSending}>
+          <legend class="spoken">Format of the value</legend>
+          {formats.map(([title, each]) => (
+            <label key={title}>
+              <input
+                type="radio"
+                name="format"
+                checked={hasChoice && (each === 'base64') === (format === 'base64')}
+                onChange={() => choose(each)}
+              />{' '}
+              {title}
+            </label>
+          ))}
+        </fieldset>
+        <p class="soft">{hasChoice ? formatText(format) : shownAsBase64}</p>
         <p class={failure ? 'bad' : 'warn'} role="alert">
           {failure ?? (hasConflict && conflictText(draft, isNew))}
         </p>
@@ -121,10 +147,17 @@ function problemOf(draft: Draft, isNew: boolean): string | null {
   }
 }
 
+/** The choice Text keeps the line endings and the byte order mark of a stored text. */
+function formatsFor(seen: Draft['seen']): readonly (readonly [title: string, format: Format])[] {
+  const stored = seen ? toEditable(seen.value).format : plainText;
+  return [
+    ['Text', stored === 'base64' ? plainText : stored],
+    ['Base64', 'base64'],
+  ];
+}
+
 function formatText(format: Format): string {
-  if (format === 'base64') {
-    return 'A text field cannot keep binary data, mixed line endings or control characters, so you edit this value as base64.';
-  }
+  if (format === 'base64') return 'The registry stores the bytes that this base64 stands for.';
   const kept = [format.lineEnding === '\r\n' && 'CRLF line endings', format.hasBom && 'byte order mark'].filter(
     Boolean,
   );

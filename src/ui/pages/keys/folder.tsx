@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
-import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
+import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
 import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
 import { listFolder } from '../../consul/keys.ts';
@@ -10,6 +10,7 @@ import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
+import { DeleteFolder } from './delete-folder.tsx';
 
 /** A folder can have 100,000 names. The page reads all of them for its filter, but renders only this many. */
 const namesPerPage = 100;
@@ -18,6 +19,7 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
   const [{ value: names, error }, readAgain] = useRead(() => listFolder(folder));
   const [filter, setFilter] = useState('');
   const [wantedPage, setPage] = useState(0);
+  const [isDeleting, setDeleting] = useState(false);
   // A key can have the name of its own folder.
   const isFolder = (name: string) => name.endsWith('/') && name !== folder;
   const folders = useMemo(() => names?.filter(isFolder) ?? [], [names]);
@@ -63,7 +65,13 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
             New key
           </a>
         )}
+        {folder !== '' && !!names?.length && mayWriteKey(identity, folder) && (
+          <button type="button" class="button" aria-haspopup="dialog" onClick={() => setDeleting(true)}>
+            Delete folder
+          </button>
+        )}
       </div>
+      {isDeleting && <DeleteFolder folder={folder} onClose={() => setDeleting(false)} />}
       {shown.length > 0 && (
         <ul class="names" aria-label="Keys and folders">
           {shown.map((name) => (

@@ -2,8 +2,10 @@ import { useEffect, useState } from 'preact/hooks';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
+import { useResponse } from '../../access/use-response.ts';
 import { askConsul, freshness, readFailureText } from '../../consul/ask-consul.ts';
 import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
+import { readTree } from '../../consul/keys.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
@@ -24,6 +26,7 @@ interface Session {
   /** The delay is in nanoseconds. */
   readonly LockDelay: number;
   readonly Behavior: 'release' | 'delete';
+  readonly NodeChecks: readonly string[] | null;
   readonly ServiceChecks: readonly { readonly ID: string }[] | null;
 }
 
@@ -73,8 +76,11 @@ function SessionList({ identity, id }: SessionsProps) {
   }, [read]);
   const [chosen, choose] = useState<Session | null>(null);
   const seesOnlyOwn = !id && !mayReadKey(identity, '');
-  // The list does not say which keys a session holds, so a right on some keys counts only for the caller's own sessions.
-  const mayEnd = seesOnlyOwn ? writablePrefixes(identity).length > 0 : mayWriteKey(identity, '');
+  const held = useResponse(id && !mayWriteKey(identity, '') ? `${id} ${!!sessions?.length}` : null, () =>
+    holdsKeyBelow(id, writablePrefixes(identity)),
+  );
+  // A right on some keys lets a caller end its own sessions, and the sessions that lock those keys.
+  const mayEnd = mayWriteKey(identity, '') || (seesOnlyOwn ? writablePrefixes(identity).length > 0 : held === true);
   return (
     <>
       {!!error && <p class="bad">The sessions cannot be read. {readFailureText(error)}</p>}
@@ -99,6 +105,15 @@ function SessionList({ identity, id }: SessionsProps) {
       )}
     </>
   );
+}
+
+async function holdsKeyBelow(id: string | undefined, prefixes: readonly string[]): Promise<boolean> {
+  const keys = await Promise.all(prefixes.map(readTree));
+  return keys.flat().some(({ session }) => session === id);
+}
+
+function checksOf({ NodeChecks, ServiceChecks }: Session): readonly string[] {
+  return [...(NodeChecks ?? []), ...(ServiceChecks ?? []).map(({ ID }) => ID)];
 }
 
 function effectsOfEnding({ Behavior, LockDelay }: Session) {
@@ -142,7 +157,7 @@ function Table({ sessions, onEnd }: TableProps) {
             </td>
             <td data-label="TTL">{session.TTL || 'none'}</td>
             <td class="text" data-label="checks">
-              {session.ServiceChecks?.map(({ ID }) => ID).join(', ') ?? 'none'}
+              {checksOf(session).join(', ') || 'none'}
             </td>
             {onEnd && (
               <td class="number">

@@ -24,10 +24,10 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   const node = problem.verdict.failure?.node;
   if (node !== undefined) {
     const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
-    return { title: 'Find out why', advice, commands: [command('why', [service]), command('nodes', [])] };
+    return { title: 'What to do', advice, commands: [command('why', [service]), command('nodes', [])] };
   }
   if (kind === 'failing_calls')
-    return { title: 'Find out why', advice: 'This command shows the reports.', commands: [command('why', [service])] };
+    return { title: 'What to do', advice: 'This command shows the reports.', commands: [command('why', [service])] };
   if (instances === 0 || kind === 'down') {
     // The command names the environment, because otherwise an instance in another environment would end the wait.
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
@@ -35,7 +35,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only.environment}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
     const filter = only ? [`--environment ${only.environment}`] : [];
     return {
-      title: problem.verdict.failure ? 'Find out why' : `How to ${verb.toLowerCase()}`,
+      title: `How to ${verb.toLowerCase()}`,
       advice,
       commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
@@ -58,7 +58,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   if (kind === 'expired') {
     const advice =
       'The first command says why the instances were lost. Start new instances in the same environment, and the second command shows when they register.';
-    return { title: 'Find out why', advice, commands: [command('why', [service]), command('watch', [service])] };
+    return { title: 'What to do', advice, commands: [command('why', [service]), command('watch', [service])] };
   }
   // Draining is suggested only for flapping instances, and only if clients have another instance to call. Clients skip
   // an unhealthy instance anyway.
@@ -68,7 +68,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
         ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
         : '';
     const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
-    return { title: 'Find out why', advice, commands: [command('history', [service])] };
+    return { title: 'What to do', advice, commands: [command('history', [service])] };
   }
   return adviseDrain(problem, failing);
 }

@@ -270,7 +270,15 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
           ) : (
             <>
               <Impact problem={problem} /> <Outlook problem={problem} />{' '}
-              {problem.dependents_total > 0 && <a href={linkTo('graph', service)}>Show impact</a>}
+              <a href={linkTo('services', service)}>
+                Find out why<span class="spoken">: {service}</span>
+              </a>
+              {problem.dependents_total > 0 && [
+                ' · ',
+                <a key="impact" href={linkTo('graph', service)}>
+                  Show impact
+                </a>,
+              ]}
             </>
           )}
         </p>

@@ -1,6 +1,8 @@
 import { useState } from 'preact/hooks';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
-import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../../../shared/model/verdict.ts';
+import type { Verdict } from '../../../shared/model/verdict.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
+import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
@@ -14,30 +16,26 @@ interface ExpectationProps {
   readonly verdict: Verdict;
 }
 
-/** Shows the facts that advise `expect`, and offers a button to those who may run it. */
-export function ExpectAdvice({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
+/** Offers `expect` to those who may run it, with the registry's advice to do so if there is any. */
+export function Expectation({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
   const identity = useIdentity();
-  const [chosen, choose] = useState<EnvironmentVerdict | null>(null);
-  const mayWrite = ({ environment = assumedEnvironment }: EnvironmentVerdict): boolean =>
-    identity ? !identity.node && !obstacleFor(identity, name, environment) : identity === null;
+  const [isOpen, setOpen] = useState(false);
+  const { environment = assumedEnvironment } = verdict;
+  const mayWrite = identity ? !identity.node && !obstacleFor(identity, name, environment) : identity === null;
+  const advice = facts.find(({ kind }) => kind === 'advice');
+  // The registry itself knows how many members and nodes there should be.
+  if (name === membersService || standsForNodes(name)) return null;
   return (
     <>
-      {verdictsOf(verdict).map((each) => {
-        const advice = facts.find(({ kind, environment }) => kind === 'advice' && environment === each.environment);
-        return (
-          advice && (
-            <p key={each.environment} class="expectation">
-              <span class="soft">{reportText(advice)}</span>
-              {mayWrite(each) && (
-                <button type="button" class="button" aria-haspopup="dialog" onClick={() => choose(each)}>
-                  Set expected number{verdict.others && ` in ${each.environment ?? assumedEnvironment}`}
-                </button>
-              )}
-            </p>
-          )
-        );
-      })}
-      {chosen && <ExpectDialog name={name} verdict={chosen} onClose={() => choose(null)} />}
+      <p class="expectation">
+        {advice && <span class="soft">{reportText(advice)}</span>}
+        {mayWrite && (
+          <button type="button" class="button" aria-haspopup="dialog" onClick={() => setOpen(true)}>
+            Set expected number
+          </button>
+        )}
+      </p>
+      {isOpen && <ExpectDialog name={name} verdict={verdict} onClose={() => setOpen(false)} />}
     </>
   );
 }

@@ -1,9 +1,11 @@
 import { silentNodeOf } from '../../../shared/model/nodes/node-problems.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
+import { removalWord } from '../../parts/lists/removal-word.ts';
 import { Since } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 
@@ -26,7 +28,7 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
   const check = isExpired && worstCheck(last.record);
   return (
     <p class="gone links">
-      <Icon name={last ? (isExpired ? 'expired' : 'deregistered') : 'unknown'} isNamed={false} />
+      <Icon name={last ? (isExpired || isCrash(last) ? 'expired' : 'deregistered') : 'unknown'} isNamed={false} />
       {/* The live region omits the time. Otherwise screen readers would read the whole text again each second. */}
       <span role="status">
         <b>
@@ -36,7 +38,9 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
       </span>{' '}
       {last ? (
         <>
-          It was {isExpired ? 'removed' : 'deregistered'} <Since time={last.at} suffix=" ago" />
+          It {!isCrash(last) && 'was '}
+          {removalWord(last)} <Since time={last.at} suffix=" ago" />
+          {isCrash(last) && <bdi> ({last.reason})</bdi>}
           {last.record.source ? (
             `, ${isExpired ? `because its source ${last.record.source} was not renewed` : `through its source ${last.record.source}`}`
           ) : check ? (

@@ -1,5 +1,6 @@
 import { isFurther } from '../../../shared/replicated/environment-names.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../../shared/replicated/records.ts';
+import { withoutHiddenParts } from '../../../shared/replicated/secrets.ts';
 import { imports, typeScriptImport } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
@@ -16,7 +17,7 @@ export function commandsFor(
   const server =
     servers.find(({ metadata }) => (metadata.environment ?? assumedEnvironment) === 'production') ??
     servers.find(({ metadata }) => !isFurther(metadata.environment));
-  const mcp = server?.interfaces.MCP;
+  const mcp = server?.interfaces.MCP && withoutHiddenParts(server.interfaces.MCP);
   const called = calledInterface(instances);
   return {
     curl: `# instances, with the healthy ones first

@@ -18,7 +18,6 @@ import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { onDemand } from '../../parts/on-demand.tsx';
 import { shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
@@ -44,7 +43,7 @@ const ActionDialog = onDemand(
 );
 const ConsulFacts = onDemand(async () => (await import('./consul-facts.tsx')).ConsulFacts);
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
-const ExpectAdvice = onDemand(async () => (await import('./expectation.tsx')).ExpectAdvice);
+const Expectation = onDemand(async () => (await import('./expectation.tsx')).Expectation);
 const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
@@ -80,12 +79,8 @@ function Service({ name, query }: ServiceProps) {
   const [last] = history.value?.changes ?? [];
   const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined, name);
   const consul = useConsulEntries(name, instances);
-  const { isPointed, onPointerMove, onPointerLeave } = usePointer();
   const [action, setAction] = useState<Action | null>(null);
   const { value: explanation } = useView('why', [{ service: name }]);
-  // The facts must not change under the pointer, because that would move the instances.
-  const held = useRef(explanation);
-  if (!isPointed) held.current = explanation;
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -101,7 +96,10 @@ function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
-  const why = held.current && <Findings explanation={held.current} hasProblem={problem !== undefined} />;
+  const why = explanation && <Findings explanation={explanation} hasProblem={problem !== undefined} />;
+  const expectation = explanation?.verdict && (
+    <Expectation name={name} verdict={explanation.verdict} facts={explanation.current_facts ?? []} />
+  );
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
     <ActionDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
@@ -120,6 +118,7 @@ function Service({ name, query }: ServiceProps) {
           </div>
           <div>
             {last && <ServingChart name={name} instances={instances} verdict={problem?.verdict} />}
+            {(last || problem) && expectation}
             <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
           </div>
         </div>
@@ -131,12 +130,12 @@ function Service({ name, query }: ServiceProps) {
       <Headline summary={summary} problem={problem} graph={graph} />
       <Facts instances={instances} />
       <InvalidMinimum instances={instances} />
-      {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
+      {explanation?.leaders && <Leaders leaders={explanation.leaders} />}
       {gone}
       {why}
       {dialog}
       <div class="columns">
-        <div onPointerMove={onPointerMove} onPointerLeave={onPointerLeave}>
+        <div>
           <Instances
             service={name}
             instances={instances}
@@ -153,6 +152,7 @@ function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
+          {expectation}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
             <EnvironmentNote instances={instances} />
             <DnsName name={name} instances={instances} consul={consul} />
@@ -170,17 +170,9 @@ function Service({ name, query }: ServiceProps) {
 }
 
 function Findings({ explanation, hasProblem }: { readonly explanation: Explanation; readonly hasProblem: boolean }) {
-  const { service, verdict, current_facts: facts, began_at, ended_at, cause } = explanation;
-  return (
-    <>
-      {(hasProblem || facts || began_at || ended_at || cause) && (
-        <Why explanation={explanation} hasProblem={hasProblem} />
-      )}
-      {verdict && facts?.some(({ kind }) => kind === 'advice') && (
-        <ExpectAdvice name={service} verdict={verdict} facts={facts} />
-      )}
-    </>
-  );
+  const { current_facts: facts, began_at, ended_at, cause } = explanation;
+  const hasFindings = hasProblem || facts || began_at || ended_at || cause;
+  return hasFindings ? <Why explanation={explanation} hasProblem={hasProblem} /> : null;
 }
 
 function noChanges({ changes, searched_back_to }: HistoryPage) {

@@ -1,9 +1,9 @@
 import { useEffect, useState } from 'preact/hooks';
-import { errorText } from '../../../shared/base/text/error-text.ts';
 import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../shared/model/access/token-service.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { adminErrorText } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
+import { failureText } from '../../parts/actions/failure-text.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';
@@ -65,7 +65,7 @@ export default function Tokens() {
     if (!confirm(`Delete the token "${name}"? Whoever uses it loses access at once.`)) return;
     setFailure(null);
     askMember({ method: 'DELETE', path: `/v1/tokens/${name}` })
-      .catch((thrown) => setFailure(errorText(thrown)))
+      .catch((thrown) => setFailure(failureText(thrown, 'token')))
       .finally(readAgain);
   };
   if (!tokens && !error) return <Loading />;
@@ -75,6 +75,11 @@ export default function Tokens() {
       <p class="bad" role="alert">
         {error ?? failure}
       </p>
+      {error && (
+        <button type="button" class="action" onClick={readAgain}>
+          Refresh
+        </button>
+      )}
       {!!tokens?.length && <TokenTable tokens={tokens} onDelete={remove} />}
       <div class="columns">
         {/* This component stays after a failed read, because it may be showing the only copy of a new secret. */}

@@ -6,7 +6,7 @@ import { registryUrl } from '../../registry-url.ts';
 /** Says whether a failed action has changed anything, and why it failed. */
 export function failureText(
   error: unknown,
-  subject: 'service' | 'instance' | 'node' | 'lock' | 'session' | 'key',
+  subject: 'service' | 'instance' | 'node' | 'lock' | 'session' | 'key' | 'token',
 ): string {
   if (respondingUrl.value !== registryUrl()) {
     return `The member that served this page has failed, and other members accept no changes from this page. Open ${respondingUrl.value}/ui/ and check the ${subject} there.`;

@@ -2,11 +2,13 @@ import type { HTMLAttributes } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isLost } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
+import { removalWord } from '../lists/removal-word.ts';
 import { shareText, shownCallsOfId, shownVerdict, unalarmedCount, verdictOfService } from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
 import { counted } from '../words.ts';
@@ -251,7 +253,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
         {hit.isNode ? 'node' : lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
         {past && (
           <>
-            {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />
+            {removalWord(past)} <Since time={past.at} suffix=" ago" />
             {match !== title && ', '}
           </>
         )}
@@ -264,6 +266,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
 }
 
 function iconOf({ kind, status, past }: HitTextProps['hit'], ofVerdict: IconName | undefined): IconName | undefined {
+  if (past && isCrash(past)) return 'expired';
   if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
   return kind === 'service' ? ofVerdict : (ofVerdict ?? status);
 }

@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { commonDifferences, type Difference, differences } from '../../../shared/model/differences.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
@@ -128,6 +129,7 @@ function Cause({ change }: { readonly change: PastChange }) {
     const address = change.count === 1 && !isNodeInstance(record) ? addressOf(record.interfaces) : null;
     return <>{`registered${version}${address ? ` at ${address}` : ''}`}</>;
   }
+  if (isCrash(change)) return <>{`crashed${version && ` in version${version}`}`}</>;
   if (type === 'deregistered') return <>{`deregistered${version}`}</>;
   const check = worstCheck(record);
   // Each instance of a group has its own check output, so the row says that it shows the latest.
@@ -146,7 +148,7 @@ function Cause({ change }: { readonly change: PastChange }) {
   }
   return (
     <>
-      <Differences of={withoutImpliedDrain(visible)} />
+      <Differences of={withoutImpliedDrain(visible)} changed={record.changed ?? []} />
       <Presumed change={change} />
       {hasResult && check.status !== 'passing' && <>; {result}</>}
     </>
@@ -182,12 +184,14 @@ function Presumed({ change: { record, instances } }: { readonly change: PastChan
   return <>, {presumptionTexts[instances > 1 && presumed === 'warning' ? 'up' : presumed]}</>;
 }
 
-function Differences({ of }: { readonly of: readonly Difference[] }) {
+function Differences({ of, changed }: { readonly of: readonly Difference[]; readonly changed: readonly string[] }) {
+  // A program for Consul cannot update its metadata. It registers again, which can change many fields at once.
+  const isSentence = changed.includes('lease_id') && changed.includes('metadata');
   return of.map((difference, i) => (
     <span key={difference.field}>
       {/* Semicolons separate the fields, because values such as lists of tags contain commas. */}
-      {i > 0 && '; '}
-      {phraseOf(difference) ?? <Values {...difference} />}
+      {i > 0 ? '; ' : isSentence && 'registered again: '}
+      {phraseOf(difference) ?? (isSentence ? <Clause {...difference} /> : <Values {...difference} />)}
     </span>
   ));
 }
@@ -198,7 +202,7 @@ const unnamedFields = ['version', 'status'];
 function Values({ field, before, after }: Difference) {
   return (
     <>
-      {!unnamedFields.includes(field) && `${field.slice(field.indexOf('.') + 1)} `}
+      {!unnamedFields.includes(field) && `${nameOf(field)} `}
       <span class="soft">
         <bdi>{before || 'none'}</bdi> →
       </span>{' '}
@@ -207,9 +211,24 @@ function Values({ field, before, after }: Difference) {
   );
 }
 
+/** Describes a difference as a part of a sentence. */
+function Clause({ field, before, after }: Difference) {
+  if (!after) return <>{nameOf(field)} was removed</>;
+  return (
+    <>
+      {nameOf(field)} {before ? ['changed from ', <bdi key="before">{before}</bdi>] : 'was set'} to <bdi>{after}</bdi>
+    </>
+  );
+}
+
+function nameOf(field: string): string {
+  return field.slice(field.indexOf('.') + 1);
+}
+
 function iconOf(change: PastChange): IconName {
   const { type, record } = change;
   if (type === 'status' && record.status !== 'down') return record.status;
+  if (isCrash(change)) return 'expired';
   if (isOnlyLeader(change)) return record.leader ? 'leader' : 'follower';
   if (type === 'updated' && record.changed?.includes('version')) return isRollback(change) ? 'rollback' : 'version';
   return type === 'status' ? 'updated' : type;

@@ -56,7 +56,7 @@ export const history = fieldsOf<HistoryPage>()({
     'Number of matching changes after begins_after. Changes that were combined into a group count separately.',
   ),
   failures: count.describe(
-    'Number of instances in the counted changes that became unhealthy or expired. An instance that did both counts once.',
+    'Number of instances in the counted changes that became unhealthy, expired or crashed. The removal of an unhealthy instance does not count again.',
   ),
   begins_after: count.describe(
     'total, failures and intervals count the changes after this revision. Older ones are on the last pages.',
