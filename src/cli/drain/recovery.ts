@@ -9,6 +9,7 @@ import { whyNotCounted } from '../../shared/replicated/drains/guard.ts';
 import { holdMsOf, resumedHoldMsOf } from '../../shared/replicated/drains/proof.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { checkReason } from '../terminal/checks.ts';
+import { sendsOwnHeartbeats } from './evidence.ts';
 import { ObservedTime } from './observed-time.ts';
 import type { LifeSign } from './observers.ts';
 
@@ -86,6 +87,10 @@ export class Recovery {
     if (time.totalMs < holdMs || time.sinceSilenceMs < resumedHoldMsOf(holdMsOf(record)))
       return `must stay up for ${Math.ceil(holdMs / 1_000)} s`;
     const needed = record.lease_id === this.#oldLeaseId ? heartbeatsOfOldLease : 1;
-    return needsHeartbeats(record) && stretch.heartbeats < needed ? 'has yet to send new heartbeats' : null;
+    // A client sends its first heartbeat early by chance, which must not shorten the proof.
+    const isEarly = sendsOwnHeartbeats(record) && time.totalMs < record.ttl.heartbeat_interval * 1_000;
+    return isEarly || (needsHeartbeats(record) && stretch.heartbeats < needed)
+      ? 'has yet to send new heartbeats'
+      : null;
   }
 }

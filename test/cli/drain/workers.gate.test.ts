@@ -44,17 +44,26 @@ const stop = (id: string) => client.deregister({ name, id });
 const draining = async () =>
   (await client.getInstances(name)).flatMap(({ id, draining }) => (draining ? id : [])).sort();
 
-function targetOf(id: string, request = {}): InstanceTarget {
-  const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
+function targetOf(id: string, request = {}, time = new ManualTime()): InstanceTarget {
+  const context = { client, facilities: time, request, stayUpMs: 0, wallMs: Date.now };
   const ports = { refuses: async () => false, answers: async () => false };
   return new InstanceTarget({ name, id }, { ...context, ...ports, undoLine: () => '', report() {} });
+}
+
+/** Lets the run watch the instance for a whole interval of its heartbeats. */
+async function watchInterval(target: InstanceTarget, time: ManualTime): Promise<void> {
+  for (let second = 0; second < 10; second++) {
+    await time.pass(1_000);
+    await target.obstacle();
+  }
 }
 
 it.each([
   ['the same primary', 'a'],
   ['a new primary', 'new'],
 ])('only a new worker of %s proves the restart, whose end covers all workers', async (_title, server) => {
-  const target = targetOf('a1');
+  const time = new ManualTime();
+  const target = targetOf('a1', {}, time);
   await target.drain();
   expect(await draining()).toEqual(['a1', 'a2']);
   expect(await target.isNeeded()).toBe(false);
@@ -68,6 +77,8 @@ it.each([
   for (const id of ['a3', 'a4']) await start(id, 1, server);
   expect(await target.obstacle()).toBe('shop/a4 has yet to send new heartbeats');
   await beat('a4');
+  expect(await target.obstacle(), 'an early heartbeat').toBe('shop/a4 has yet to send new heartbeats');
+  await watchInterval(target, time);
   expect(await target.obstacle()).toBeNull();
   expect(await draining()).toEqual(['a3', 'a4']);
   await target.finish();
@@ -78,11 +89,13 @@ it.each([
   ['survives the orderly replacement', true, null],
   ['begins again after the crash', false, 'shop/a5 has yet to send new heartbeats'],
 ])('the proof of a restart %s of another worker', async (_title, deregisters, obstacle) => {
-  const target = targetOf('a1');
+  const time = new ManualTime();
+  const target = targetOf('a1', {}, time);
   await target.drain();
   for (const id of ['a1', 'a2']) await stop(id);
   for (const id of ['a3', 'a4']) await start(id, 1, 'a');
   expect(await target.obstacle()).toBe('shop/a4 has yet to send new heartbeats');
+  await watchInterval(target, time);
   if (deregisters) await stop('a3');
   await start('a5', 1, 'a');
   await beat('a4');
