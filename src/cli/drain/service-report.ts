@@ -3,7 +3,7 @@
 import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
-import { countFailing, type EnvironmentVerdict, verdictsOf } from '../../shared/model/verdict.ts';
+import { countFailing, type EnvironmentVerdict, type VacancyGroup, verdictsOf } from '../../shared/model/verdict.ts';
 import { environmentOf } from '../../shared/replicated/drains/guard.ts';
 import { defaultDueMs } from '../../shared/replicated/drains/runs.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -46,16 +46,19 @@ async function readLatestRemovals(name: string, { client, stopped }: TargetConte
   return removals.filter((each, at) => removals.findIndex(({ record }) => record.id === each.record.id) === at);
 }
 
-/** Returns the removals of the instances that have failed or left in a restart, and that nothing has replaced. */
-async function findVacatingRemovals(
-  name: string,
-  verdicts: readonly EnvironmentVerdict[],
-  context: TargetContext,
-): Promise<readonly PastChange[]> {
+/** Returns the vacancies of the removed instances that have failed or left in a restart, and that nothing has replaced. */
+function listLosses(verdicts: readonly EnvironmentVerdict[]): readonly VacancyGroup[] {
   // An instance that leaves during any other drain leaves a planned vacancy.
-  const groups = verdicts
+  return verdicts
     .flatMap(({ vacancies = [] }) => vacancies)
     .filter(({ kind, fate }) => kind !== 'planned' && ['stopped', 'crashed', 'expired'].includes(fate));
+}
+
+async function findRemovalsOf(
+  groups: readonly VacancyGroup[],
+  name: string,
+  context: TargetContext,
+): Promise<readonly PastChange[]> {
   if (groups.length === 0) return [];
   const latest = await readLatestRemovals(name, context);
   // A group names only its newest instance, so the removals before that one stand for the others.
@@ -73,7 +76,16 @@ export async function findLostInstances(
 ): Promise<readonly InstanceRecord[]> {
   const { client, wallMs, stopped: signal } = context;
   const [summary] = await client.catalog({ services: [own.name] }, { signal }).catch(unlessUnreadable);
-  if (summary) return (await findVacatingRemovals(own.name, verdictsFor(own, summary), context)).map(recordOf);
+  if (summary) {
+    const groups = listLosses(verdictsFor(own, summary));
+    const known = (await findRemovalsOf(groups, own.name, context)).map(recordOf);
+    // The history of a member can lack a removal. Nothing then shows that the instance has run at the address of `own`.
+    const unknown = groups
+      .flatMap(({ instance }) => instance ?? [])
+      .filter((id) => !known.some((each) => each.id === id));
+    const metadata = { environment: environmentOf(own) };
+    return [...known, ...unknown.map((id) => ({ ...own, id, interfaces: {}, metadata }))];
+  }
   // Without a verdict, only the time tells a restart or a failure from a service that has become smaller.
   const removals = (await readLatestRemovals(own.name, context)).filter(
     ({ type, at, record }) => (record.draining || type === 'expired') && wallMs() - Date.parse(at) < defaultDueMs,
@@ -155,7 +167,7 @@ export class ServiceReport {
       .flatMap(({ drained = [] }) => drained)
       .find(({ restart, since }) => restart && (!since || wallMs() - Date.parse(since) >= togetherMs));
     if (listed) return listed.label;
-    const vacating = await findVacatingRemovals(this.#name, this.#verdicts, this.#context);
+    const vacating = await findRemovalsOf(listLosses(this.#verdicts), this.#name, this.#context);
     return vacating.find(({ record }) => record.draining)?.record.id;
   }
 }
