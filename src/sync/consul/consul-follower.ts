@@ -81,7 +81,8 @@ export class ConsulFollower implements Origin {
     await Promise.all([changes.ended, reading.repeat(attempt, { signal, longestPauseMs: maxPauseMs })]);
   }
 
-  async #round(reads: ConsulReads, watched: ConsulChanges, { facilities, report }: OriginContext): Promise<void> {
+  async #round(reads: ConsulReads, watched: ConsulChanges, context: OriginContext): Promise<void> {
+    const { facilities, report } = context;
     const changes = watched.take();
     if (facilities.monotonicMs() >= this.#readAllAtMs) changes.everything = true;
     if (changes.everything) {
@@ -103,9 +104,14 @@ export class ConsulFollower implements Origin {
       this.#settings.services ??
       [...shown, ...unlisted.map(([name]) => name)].filter((name) => name !== serversService);
     const outdated = names.filter((name) => isOutdated(name, before.get(name), listed.has(name), changes));
-    const read = async (name: string) =>
-      [name, await readService(name, reads, async () => (await known()).get(name))] as const;
-    const fresh = new Map(await inParallel(outdated.filter(isReadable), parallelReads, read));
+    const wanted = outdated.filter(isReadable);
+    const count = isFirst ? progressLog(wanted.length, context) : undefined;
+    const read = async (name: string) => {
+      const service = await readService(name, reads, async () => (await known()).get(name));
+      count?.();
+      return [name, service] as const;
+    };
+    const fresh = new Map(await inParallel(wanted, parallelReads, read));
     const after: Catalog = new Map(names.map((name) => [name, fresh.get(name) ?? before.get(name) ?? noInstances]));
     const hasLostService = [...before].some(([name, { shown }]) => shown.length > 0 && !after.get(name)?.shown.length);
     // If Consul says what it hides, the token need not prove its sight.
@@ -194,6 +200,17 @@ function isOutdated(
   if (everything || !known || services.has(name) || (!isListed && known.shown.length > 0)) return true;
   if (isListed && known.shown.length === 0 && known.hidden.length > 0) return true;
   return nodes.size > 0 && known.shown.some(({ Node }) => nodes.has(Node.Node));
+}
+
+/** Returns a function that counts a read of the first round, and logs the progress at most once a second. */
+function progressLog(total: number, { facilities, log }: OriginContext): () => void {
+  let [done, loggedMs] = [0, facilities.monotonicMs()];
+  return () => {
+    done++;
+    if (facilities.monotonicMs() - loggedMs < 1_000) return;
+    loggedMs = facilities.monotonicMs();
+    log.info(`read ${done} of ${total} services of Consul`);
+  };
 }
 
 function hasAny({ shown, hidden }: KnownService): boolean {
