@@ -4,6 +4,7 @@ import type { Overview } from '../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
 import { servingOf } from '../../shared/model/verdict.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
+import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { isFromMemberFarBehind, type StatusView } from './member-views.ts';
 
@@ -24,21 +25,26 @@ export const noServices: ServicesStatus = { overview: null, sources: [], ageMs: 
 export async function currentServices(
   first: StatusView,
   findAll: () => Promise<readonly StatusView[]>,
+  environment?: string,
 ): Promise<ServicesStatus> {
-  const own = await servicesAt(first);
+  const own = await servicesAt(first, environment);
   if (own.ageMs === 0) return own;
-  const others = await Promise.all((await findAll()).filter((view) => view !== first).map(servicesAt));
+  const others = await Promise.all(
+    (await findAll()).filter((view) => view !== first).map((view) => servicesAt(view, environment)),
+  );
   return others.reduce((best, next) => (next.overview && next.ageMs < best.ageMs ? next : best), own);
 }
 
 /** The reads are stale, so that the command does not wait for a cluster that is in trouble. */
-async function servicesAt({ member, options, status }: StatusView): Promise<ServicesStatus> {
+async function servicesAt({ member, options, status }: StatusView, environment?: string): Promise<ServicesStatus> {
   if (status && isFromMemberFarBehind(status)) {
     return { ...noServices, ageMs: Number.POSITIVE_INFINITY };
   }
   const stale = { ...options, consistency: 'stale' } as const;
   const [overview, sources, members] = await Promise.all([
-    member.overview(stale).catch((error: Error) => (isBeyondReadLimit(error) ? error.message : null)),
+    member
+      .overview({ ...stale, environment })
+      .catch((error: Error) => (isBeyondReadLimit(error) ? error.message : null)),
     member.sources.list(stale).catch(() => null),
     member
       .catalog({ services: [membersService] }, stale)
@@ -48,7 +54,9 @@ async function servicesAt({ member, options, status }: StatusView): Promise<Serv
   if (typeof overview === 'string') return { ...noServices, refusal: overview };
   const ageMs = overview?.staleness_ms ?? 0;
   return {
-    overview: overview && withoutMembers(overview.value, members),
+    overview:
+      overview &&
+      withoutMembers(overview.value, (environment ?? assumedEnvironment) === assumedEnvironment ? members : undefined),
     sources: sources?.value ?? [],
     ageMs: ageMs > upToDateMs ? ageMs : 0,
   };

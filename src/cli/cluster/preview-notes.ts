@@ -1,8 +1,7 @@
-/** A preview raises no alarm, so the overview omits its failures. `status --environment` reads them for one preview. */
+/** Only the history shows what a preview has lost after its claim has ended, so `status --environment` asks `why` for that. */
 
 import { isUnplannedRemoval } from '../../projections/views/facts/preview-loss.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
-import { stateText } from '../../shared/model/verdict.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { StatusView } from './member-views.ts';
 
@@ -10,7 +9,7 @@ import type { StatusView } from './member-views.ts';
 const maxLosses = 10;
 const lookBackMs = 24 * 3_600_000;
 
-/** Returns a note for each service that the preview has lost, and then for each of its own services that is not up. */
+/** Returns a note for each service that the preview has lost. */
 export async function readPreviewNotes(
   { member, options: given }: StatusView,
   environment: Environment,
@@ -29,10 +28,6 @@ export async function readPreviewNotes(
     const { current_facts = [] } = (await member.why({ service, environment }, options)).value;
     const loss = current_facts.find((fact) => fact.kind === 'loss' && fact.environment === environment);
     if (loss) notes.push({ service, environment, text: loss.text, parts: loss.parts });
-  }
-  for (const { name: service, verdict } of own) {
-    if (verdict && verdict.state !== 'up')
-      notes.push({ service, environment, text: `In ${environment}, ${service} is ${stateText(verdict)}.` });
   }
   return notes;
 }

@@ -4,15 +4,9 @@ import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/no
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
 import { troubleClauses } from '../../shared/model/trouble.ts';
-import {
-  type DrainedInstance,
-  namedEnvironmentOf,
-  namesEnvironment,
-  servingOf,
-  usualOf,
-} from '../../shared/model/verdict.ts';
+import type { DrainedInstance } from '../../shared/model/verdict.ts';
 import { type Column, paint, printable, renderTable } from './output.ts';
-import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
+import { colourOfState, factLine, problemText } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
 const maxProblems = 10;
@@ -20,22 +14,16 @@ const maxProblems = 10;
 const maxDependents = 3;
 
 /** Returns a sentence that names the services in trouble, the worst first, or `null` without any. */
-export function troubleText(whole: Overview, environment?: string): string | null {
-  const { vanished_services: all = [], vanished_services_total: total = 0 } = whole;
-  const vanished_services = notesIn(all, environment);
-  const vanished_services_total = total - all.length + vanished_services.length;
-  const clauses = troubleClauses({ ...problemsIn(whole, environment), vanished_services, vanished_services_total });
-  return clauses.map(({ service = '', text }) => service + text).join('') || null;
+export function troubleText(overview: Overview): string | null {
+  return (
+    troubleClauses(overview)
+      .map(({ service = '', text }) => service + text)
+      .join('') || null
+  );
 }
 
-/** @param hasPreviewNotes whether the caller has printed problems of a preview, which no overview contains */
-export function renderOverview(
-  whole: Overview,
-  colour: boolean,
-  environment?: string,
-  hasPreviewNotes = false,
-): string {
-  const overview = problemsIn(whole, environment);
+export function renderOverview(overview: Overview, colour: boolean): string {
+  const { environment } = overview;
   const where = environment === undefined ? '' : ` in ${environment}`;
   const {
     instances,
@@ -45,13 +33,11 @@ export function renderOverview(
     problems,
     problems_total,
   } = overview;
-  const up = `${instances_serving} of ${instances + (whole.instances_lost ?? 0)} instances up`;
-  const nodes = renderSilences(whole, colour) + renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
-  const notes = renderNotes(whole, environment);
-  const none = notesIn(whole.vanished_services, environment).length > 0 ? 'no other service' : 'no service';
-  if (problems_total === 0 && hasPreviewNotes)
-    return `${up} in all environments${renderUnknown(whole)}, but ${environment} has the problems that are listed above\n${nodes}${notes}`;
-  if (problems_total === 0) return `${up}${renderUnknown(whole)}, ${none} needs attention${where}\n${nodes}${notes}`;
+  const up = `${instances_serving} of ${instances + (overview.instances_lost ?? 0)} instances up`;
+  const nodes = [renderSilences, renderNodeProblems, renderDrainedNodes].map((each) => each(overview, colour)).join('');
+  const notes = renderNotes(overview);
+  const none = overview.vanished_services?.length ? 'no other service' : 'no service';
+  if (problems_total === 0) return `${up}${renderUnknown(overview)}, ${none} needs attention${where}\n${nodes}${notes}`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -61,7 +47,7 @@ export function renderOverview(
   });
   const counts = shown
     .flatMap((problem) => factLine(problem, shown) ?? [])
-    .map((line) => `${printable(writeLocally(line, Date.parse(whole.at)))}\n`)
+    .map((line) => `${printable(writeLocally(line, Date.parse(overview.at)))}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
 }
@@ -99,9 +85,9 @@ function renderDrainedNodes(
   return lines.join('');
 }
 
-function renderNotes(overview: Overview, environment: string | undefined): string {
+function renderNotes(overview: Overview): string {
   const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0, command = 'services'): string[] => [
-    ...notesIn(notes, environment).map((note) => `${printable(writeLocally(note, Date.parse(overview.at)))}\n`),
+    ...notes.map((note) => `${printable(writeLocally(note, Date.parse(overview.at)))}\n`),
     ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest ${command}"\n`] : []),
   ];
   const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));
@@ -154,12 +140,12 @@ export function renderGap({ failures_known_since: since }: Overview): string {
   return since ? `Failures before ${since} can be missing. Ask a member that has run for longer.\n` : '';
 }
 
-function problemColumns({ at }: Overview): readonly Column<Problem>[] {
+function problemColumns({ at, environment }: Overview): readonly Column<Problem>[] {
   return [
     { title: 'SERVICE', value: ({ service }) => service },
     {
       title: 'PROBLEM',
-      value: problemText,
+      value: (problem) => problemText(problem, environment),
       colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
     },
     { title: 'UP', value: servingText },
@@ -171,18 +157,9 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
   ];
 }
 
-/**
- * Counts the instances that the words of the verdict are about. The total includes lost and stopped instances: they
- * are no longer registered, but nothing has replaced them.
- */
-function servingText(problem: Problem): string {
-  const { verdict, environments } = problem;
-  const totalOf = (counts: Pick<Problem, 'instances' | 'instances_expired'>) =>
-    counts.instances + counts.instances_expired;
-  if (!namesEnvironment(verdict)) return `${servingOf(verdict)} of ${Math.max(totalOf(problem), usualOf(verdict))}`;
-  const own = environments.find(({ environment }) => environment === namedEnvironmentOf(verdict));
-  const withoutOne = environments.reduce((rest, each) => rest - totalOf(each), totalOf(problem));
-  return `${verdict.serving} of ${Math.max(own ? totalOf(own) : withoutOne, verdict.served_before ?? 0)}`;
+/** The total includes the lost and the stopped instances: they are no longer registered, but nothing has replaced them. */
+function servingText({ verdict: { serving, served_before }, instances, instances_expired }: Problem): string {
+  return `${serving} of ${served_before ?? Math.max(serving, instances + instances_expired)}`;
 }
 
 function dependentsOf({ dependents, dependents_total: total }: Problem): string {

@@ -5,14 +5,14 @@ import { unservedText } from '../../shared/model/advice/unserved.ts';
 import { distinctFacts, type ServiceFact } from '../../shared/model/causes/service-facts.ts';
 import { belowMinimumText } from '../../shared/model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../shared/model/nodes/failed-nodes.ts';
-import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
+import type { Problem } from '../../shared/model/overview.ts';
 import {
   failureText,
+  placedVerdictText,
   serves,
   servingText,
   startingText,
   type Verdict,
-  verdictIn,
   verdictText,
 } from '../../shared/model/verdict.ts';
 import type { Colour } from './output.ts';
@@ -36,10 +36,10 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
 }
 
 /** Returns the verdict on a problem, and its cause. */
-export function problemText({ kind, verdict, unserved, affected }: Problem): string {
+export function problemText({ kind, verdict, unserved, affected }: Problem, environment?: string): string {
   const failure = verdict.failure;
   const parts = [
-    verdictText(verdict),
+    placedVerdictText(verdict, environment),
     // If the verdict has vacancies, the line below the table states the usual number.
     startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
     failure ? failureText(failure) : kind === 'flapping' && affected.join(', '),
@@ -61,34 +61,4 @@ export function factLine({ service, verdict, facts = [] }: Problem, shown: reado
   const own = distinctFacts(facts).filter((fact) => !isRepeated(fact));
   const count = verdict.served_before && `${servingText(verdict)}.`;
   return own.length > 0 || count ? joinPhrases([`${service}${where}:`, count, ...own]) : null;
-}
-
-/** A note without an environment holds in every environment. */
-export function notesIn<Note extends Pick<ServiceNote, 'environment'>>(
-  notes: readonly Note[] = [],
-  environment?: string,
-): readonly Note[] {
-  return notes.filter((note) => environment === undefined || environment === (note.environment ?? environment));
-}
-
-/** Keeps the problems of one environment, with the verdicts and the counts of that environment. */
-export function problemsIn(overview: Overview, environment: string | undefined): Overview {
-  if (environment === undefined) return overview;
-  const problems = overview.problems.flatMap((problem): Problem | [] => {
-    const verdict = verdictIn(problem.verdict, environment);
-    if (!verdict.needs_attention) return [];
-    const counts = problem.environments.find((each) => each.environment === environment);
-    // The start of a problem is that of its first environment.
-    const since = verdict.environment === problem.verdict.environment ? problem.since : null;
-    const facts = problem.facts?.filter(
-      (each) => each.environment === verdict.environment && each.kind !== 'environment',
-    );
-    return { ...problem, ...counts, verdict, facts, since, unserved: verdict.unserved };
-  });
-  // The overview only counts the problems beyond its limit, so they may belong to any environment.
-  return {
-    ...overview,
-    problems,
-    problems_total: overview.problems_total - overview.problems.length + problems.length,
-  };
 }

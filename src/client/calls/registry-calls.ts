@@ -30,6 +30,7 @@ import type {
   ReadOptions,
   ReadResponse,
   RegistryService,
+  ReportQuery,
   StatusOptions,
 } from '../../shared/model/service.ts';
 import type { SourceService } from '../../shared/model/sources/source-service.ts';
@@ -292,12 +293,12 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#read(options, (member, attempt) => member.capabilities(withLongNames(query), attempt));
   }
 
-  dependencies(options: ReadOptions = {}): Promise<ReadResponse<DependencyGraph>> {
-    return this.#read(options, (member, attempt) => member.dependencies(attempt));
+  dependencies({ environment, ...options }: ReadOptions & ReportQuery = {}): Promise<ReadResponse<DependencyGraph>> {
+    return this.#read(options, (member, attempt) => member.dependencies({ ...attempt, environment }));
   }
 
-  overview(options: ReadOptions = {}): Promise<ReadResponse<Overview>> {
-    return this.#read(options, (member, attempt) => member.overview(attempt));
+  overview({ environment, ...options }: ReadOptions & ReportQuery = {}): Promise<ReadResponse<Overview>> {
+    return this.#read(options, (member, attempt) => member.overview({ ...attempt, environment }));
   }
 
   status(options: StatusOptions = {}): Promise<ClusterStatus> {

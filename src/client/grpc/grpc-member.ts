@@ -124,9 +124,13 @@ export function grpcMember(channel: Channel): RemoteMember {
       return fromQueryResponse(response, response.instances);
     },
     dependencies: async (options = {}) =>
-      fromGetDependenciesResponse(await call('GetDependencies', { consistency: options.consistency }, options)),
+      fromGetDependenciesResponse(
+        await call('GetDependencies', { consistency: options.consistency, environment: options.environment }, options),
+      ),
     overview: async (options = {}) =>
-      fromGetOverviewResponse(await call('GetOverview', toReadRequest(options), options)),
+      fromGetOverviewResponse(
+        await call('GetOverview', { ...toReadRequest(options), environment: options.environment }, options),
+      ),
 
     watch(query, options = {}) {
       checkFilters(query);

@@ -169,8 +169,14 @@ function restMember(given: string, ca: CaSource): RemoteMember {
       query.set('task', task);
       return get(options, { path: '/v1/capabilities', query });
     },
-    dependencies: (options) => get(options, { path: '/v1/dependencies' }),
-    overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
+    dependencies: (options) =>
+      get(options, { path: '/v1/dependencies', query: queryOf({ environment: options?.environment }) }),
+    overview: (options) =>
+      get(options, {
+        path: '/v1/overview',
+        query: queryOf({ environment: options?.environment }),
+        returns: ['problems'],
+      }),
 
     watch,
 

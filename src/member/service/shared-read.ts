@@ -1,5 +1,6 @@
 import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import type { Clock } from '../../shared/base/clock.ts';
+import { RecentMap } from '../../shared/base/recent-map.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
 import { isExpectation } from '../../shared/model/causes/disturbances.ts';
@@ -78,4 +79,20 @@ export class SharedRead<T> {
   #ageMs(): number {
     return this.#latest ? this.#clock.monotonicMs() - this.#latest.madeMs : Number.POSITIVE_INFINITY;
   }
+}
+
+/** Each result can take megabytes, so only the environments that were read last keep theirs. */
+const maxEnvironments = 8;
+
+/** Returns the shared read of a report on one environment, or on all of them. */
+export type ByEnvironment<T> = (environment: string | undefined) => SharedRead<T>;
+
+export function byEnvironment<T>(create: ByEnvironment<T>): ByEnvironment<T> {
+  const [ofAll, recent] = [create(undefined), new RecentMap<string, SharedRead<T>>(maxEnvironments)];
+  return (environment) => {
+    if (environment === undefined) return ofAll;
+    const read = recent.get(environment) ?? create(environment);
+    recent.set(environment, read);
+    return read;
+  };
 }

@@ -6,6 +6,7 @@ import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts
 import { isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord, Metadata, Registration } from '../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import { type FieldName, fields } from '../../shared/replicated/stored/fields.ts';
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { reasonOf } from './change-reasons.ts';
@@ -71,14 +72,13 @@ type Classifier = (event: RegistryEvent) => { readonly kind: string; readonly of
 function* preparingClassifier(events: readonly RegistryEvent[]): Sliced<Classifier> {
   const [rollouts, restarts] = [new Rollouts(), new RestartSteps()];
   const nodeDrains = yield* findingNodeDrains(events);
-  // A list with a preview shows the environment of each change, so its groups must not span several.
-  const showsEnvironments = events.some((event) => isPreview(environmentOf(event)));
+
   return (event) => {
     const step = restarts.numberOf(event);
     const ofNode = nodeDrains.size > 0 ? nodeDrains.get(drainKeyOf(event)) : undefined;
     if (ofNode) return { kind: String(ofNode.revision), ofNode };
     return {
-      kind: `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${showsEnvironments ? environmentOf(event) : ''}`,
+      kind: `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${environmentOf(event) ?? assumedEnvironment}`,
     };
   };
 }

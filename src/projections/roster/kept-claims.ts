@@ -30,13 +30,15 @@ const productionEndMemoryMs = 52 * memoryMs;
 
 const none: readonly never[] = [];
 
-export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'changes' | 'takeChangedServices'>;
+export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'ofPreviews' | 'changes' | 'takeChangedServices'>;
 
 export class KeptClaims {
   readonly #kept = new ClaimTable<KeptClaim>();
   readonly #changes = new ClaimTable<ClaimChange>();
   /** The claims that do not depend on a listed instance, by service and environment. */
   readonly kept = this.#kept.byService;
+  /** The claims of the previews that have lost their last instance of a service. Only these claims have an end. */
+  readonly ofPreviews = this.#kept.timed;
   readonly changes = this.#changes.byService;
   readonly #changedServices = new Set<string>();
   readonly #host: ProjectionHost;

@@ -16,6 +16,8 @@ export class RosterTable {
   digest = 0;
   /** The rosters that time can still change. */
   readonly ageing = new Set<Roster>();
+  /** The rosters that know more than the catalog shows. */
+  readonly unsettled = new Set<Roster>();
   /** A list is replaced instead of being changed. */
   readonly #byService = new Map<string, readonly Roster[]>();
   /**
@@ -57,6 +59,8 @@ export class RosterTable {
     this.#count(roster, roster.departedBytes, roster.digest);
     if (roster.dueMs === Number.POSITIVE_INFINITY) this.ageing.delete(roster);
     else this.ageing.add(roster);
+    if (roster.isAtRest) this.unsettled.delete(roster);
+    else this.unsettled.add(roster);
   }
 
   /** Also works for a roster that an error has left half changed. */
@@ -65,6 +69,7 @@ export class RosterTable {
     if (others.length > 0) this.#byService.set(roster.service, others);
     else this.#byService.delete(roster.service);
     this.ageing.delete(roster);
+    this.unsettled.delete(roster);
     this.#count(roster, 0, 0);
   }
 

@@ -1,8 +1,8 @@
 import { type Sliced, slice, sorting } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { FailedRegion } from '../../shared/model/overview.ts';
-import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
@@ -10,6 +10,8 @@ import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { findingFailuresBeforeRestart } from './service-past.ts';
+import { covering } from './subject.ts';
+import type { Records } from './verdict/index.ts';
 
 const maxRegions = 10;
 
@@ -40,8 +42,10 @@ interface Failures {
 export class FailedRegions {
   readonly #failures = new Map<string, Failures>();
   readonly #history: LocalEvents;
+  readonly #environment: Environment | undefined;
 
-  constructor(history: LocalEvents) {
+  constructor({ history, environment }: Records) {
+    this.#environment = environment;
     this.#history = history;
   }
 
@@ -57,7 +61,7 @@ export class FailedRegions {
       if (slice.isOver()) yield;
       const { name, source, metadata } = instance.registration;
       const { region, environment } = metadata;
-      if (region === undefined || isPreview(environment)) continue;
+      if (region === undefined || !covering(this.#environment)(environment)) continue;
       // Only the history knows when the instance of a source failed.
       if (source !== undefined) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
       const failures = this.#failures.get(region) ?? { unhealthy: 0, expired: 0, services: new Set(), timesMs: [] };
@@ -71,12 +75,9 @@ export class FailedRegions {
   /** Returns the failed regions. The region with the most failed instances comes first. */
   *finding(catalog: ReadonlyCatalog, nowMs: number): Sliced<readonly FailedRegion[]> {
     const failed = new TopN<FailedRegion>(maxRegions, (one, other) => one.instances > other.instances);
-    if (this.#failures.size === 0) return failed.items;
-    let allLeft = 0;
-    for (const count of catalog.countsOfRegions()) {
-      if (slice.isOver()) yield;
-      allLeft += count;
-    }
+    if ([...this.#failures.values()].every(({ services }) => services.size < minServices)) return failed.items;
+    const sizes = yield* this.#countingInstances(catalog);
+    let allLeft = [...sizes.values()].reduce((sum, size) => sum + size, 0);
     let allFailed = 0;
     for (const { unhealthy, expired } of this.#failures.values()) {
       if (slice.isOver()) yield;
@@ -86,7 +87,7 @@ export class FailedRegions {
     for (const [region, { unhealthy, expired, services, timesMs }] of this.#failures) {
       if (slice.isOver()) yield;
       const instances = unhealthy + expired;
-      const left = catalog.countIn(region) - unhealthy;
+      const left = (sizes.get(region) ?? 0) - unhealthy;
       const leftElsewhere = allLeft - left;
       const shareElsewhere = leftElsewhere / (leftElsewhere + allFailed - instances);
       // The region is not the cause if there are no other regions, or if they do just as badly.
@@ -98,5 +99,18 @@ export class FailedRegions {
       failed.take({ region, instances, instances_left: left, services: services.size, since });
     }
     return failed.items;
+  }
+
+  /** Counts the instances of each region. The catalog's index cannot tell the environments apart. */
+  *#countingInstances(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, number>> {
+    const [sizes, covers] = [new Map<string, number>(), covering(this.#environment)];
+    for (const service of catalog.allServices()) {
+      for (const [{ metadata }, size] of service.profileSizes()) {
+        if (slice.isOver()) yield;
+        const { region, environment } = metadata;
+        if (region !== undefined && covers(environment)) sizes.set(region, (sizes.get(region) ?? 0) + size);
+      }
+    }
+    return sizes;
   }
 }

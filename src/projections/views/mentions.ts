@@ -2,7 +2,7 @@
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { joinPhrases, phrase, typed } from '../../shared/base/text/phrases.ts';
-import { TopN } from '../../shared/base/top-n.ts';
+import { leadingNames, TopN } from '../../shared/base/top-n.ts';
 import {
   type Drained,
   drainedInstanceOf,
@@ -10,30 +10,25 @@ import {
   maxDrained,
 } from '../../shared/model/drains/drained-instance.ts';
 import type { Overview, ServiceNote } from '../../shared/model/overview.ts';
-import {
-  type EnvironmentVerdict,
-  servingText,
-  type Verdict,
-  verdictsOutsidePreviews,
-} from '../../shared/model/verdict.ts';
+import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../../shared/model/verdict.ts';
 import { clashText } from '../../shared/replicated/consul/spellings.ts';
-import { isPreview } from '../../shared/replicated/environment-names.ts';
 import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { holdersOf } from '../../shared/replicated/maintenance.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
 import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
-import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { hasClearedFailure, isGone, isLost, type Roster } from '../roster/roster.ts';
+import type { Census } from './census.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import { countingPreviews } from './previews.ts';
+import type { Covers } from './subject.ts';
+import { asOwnVerdict, covering, isInTrouble, listedAmong } from './subject.ts';
 import type { CallFinding } from './verdict/calls.ts';
 import type { Records } from './verdict/index.ts';
-import { mayLackChecks } from './verdict/not-checked.ts';
+import { distinctIn } from './verdict/needs.ts';
 import { rosterIn } from './verdict/shortage.ts';
-import { tallying } from './verdict/tally.ts';
 
 const maxNotes = 10;
 
@@ -64,36 +59,48 @@ export class Mentions {
   readonly #clashes = new TopN<ServiceNote>(maxNotes, (one, other) => one.service < other.service);
   readonly #facts: Facts;
   readonly #records: Records;
+  readonly #covers: Covers;
   #lost = 0;
 
   constructor(records: Records, facts: Facts) {
     this.#records = records;
     this.#facts = facts;
+    this.#covers = covering(records.environment);
   }
 
   /** @param findings what callers have reported about the service, and what it has reported itself */
   *adding(service: string, whole: Verdict, findings: readonly CallFinding[]): Sliced<void> {
     const [listed, rosters] = [this.#records.catalog.service(service), this.#records.rosters.of(service)];
-    const spellings = listed?.clashingSpellings();
+    const verdicts = verdictsOf(whole).filter(({ environment }) => this.#covers(environment));
+    const spellings = listedAmong(listed, this.#covers)?.clashingSpellings();
     if (spellings) this.#clashes.take({ service, text: clashText(service, spellings) });
     if (listed) yield* this.#addingDrains(listed);
-    if (listed) yield* this.#addingMinimums(listed, whole, rosters);
-    yield* this.#addingNotes(service, whole, findings);
+    const { environment } = this.#records;
+    // The notes of a report on one environment must not depend on whether the service runs in others.
+    const shown = environment ? verdicts.map(asOwnVerdict) : verdicts;
+    if (listed) yield* this.#addingMinimums(listed, shown, rosters);
+    yield* this.#addingNotes(service, shown, findings, whole.others !== undefined);
   }
 
-  *#addingNotes(service: string, whole: Verdict, findings: readonly CallFinding[]): Sliced<void> {
+  *#addingNotes(
+    service: string,
+    verdicts: readonly EnvironmentVerdict[],
+    findings: readonly CallFinding[],
+    hasOthers: boolean,
+  ): Sliced<void> {
     const rosters = this.#records.rosters.of(service);
-    for (const verdict of verdictsOutsidePreviews(whole)) {
-      const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
-      const isMissed = vanished || (needs_attention && serving === 0);
+    for (const verdict of verdicts) {
+      const { environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
+      const isProblem = isInTrouble(verdict);
+      const isMissed = vanished || (isProblem && serving === 0);
       for (const group of vacancies)
-        if (isGone(group) && (isMissed || (needs_attention && group.kind !== 'planned'))) this.#lost += group.count;
-      if (needs_attention) continue;
+        if (isGone(group) && (isMissed || (isProblem && group.kind !== 'planned'))) this.#lost += group.count;
+      if (isProblem) continue;
       const hasFailingCalls = findings.some(
         (each) => !unmentioned.has(each.role) && (each.environment ?? assumedEnvironment) === environment,
       );
       const hasMoved =
-        !vanished && whole.others && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
+        !vanished && hasOthers && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
       if (vanished) this.#vanished.take({ service, verdict });
       // Members have a report of their own.
       else if (service === membersService) continue;
@@ -104,8 +111,12 @@ export class Mentions {
   }
 
   /** The services that are below their minimum come first. */
-  *#addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
-    for (const verdict of listed.declaresMinimum ? verdictsOutsidePreviews(whole) : []) {
+  *#addingMinimums(
+    listed: ListedService,
+    verdicts: readonly EnvironmentVerdict[],
+    rosters: readonly Roster[],
+  ): Sliced<void> {
+    for (const verdict of listed.declaresMinimum ? verdicts : []) {
       const { environment, serving, counting = serving, min_up = 0 } = verdict;
       const text = yield* describingMinimum(listed.name, listed, verdict, rosterIn(rosters, verdict));
       const key = `${counting < min_up ? 0 : 1} ${listed.name} ${environment}`;
@@ -118,14 +129,16 @@ export class Mentions {
     if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
     for (const { registration, maintenance } of listed.headers()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
-      if (isOwn && !isPreview(registration.metadata.environment))
+      if (isOwn && this.#covers(registration.metadata.environment))
         this.#drained.take({ registration: unpackRegistration(registration), maintenance });
       if (slice.isOver()) yield;
     }
   }
 
-  *describing(nowMs: number, catalog: ReadonlyCatalog): Sliced<Pick<Overview, Fields>> {
-    const previews = yield* countingPreviews(catalog);
+  *describing(nowMs: number, census: Census): Sliced<Pick<Overview, Fields>> {
+    const previews: { total: number; note?: ServiceNote | undefined } = this.#records.environment
+      ? { total: 0 }
+      : yield* countingPreviews(this.#records.catalog, census);
     const ofQuota = previews.note ? [previews.note] : [];
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
@@ -142,7 +155,7 @@ export class Mentions {
       ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
       ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),
       ...(service_notes_total > 0 && { service_notes, service_notes_total }),
-      ...(yield* findingNotCheckedServices(catalog)),
+      ...findNotChecked(census, this.#covers),
     };
   }
 }
@@ -175,16 +188,12 @@ function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceN
 }
 
 /** Counts for the overview the serving instances that nothing checks. */
-function* findingNotCheckedServices(catalog: ReadonlyCatalog): Sliced<Pick<Overview, 'not_checked'>> {
-  const services = new TopN<string>(maxNotes, (one, other) => one < other);
-  let instances = 0;
-  for (const service of catalog.allServices()) {
-    if (slice.isOver()) yield;
-    if (![...service.profiles()].some(mayLackChecks)) continue;
-    const before = instances;
-    for (const [environment, { notChecked }] of yield* tallying(service))
-      if (!isPreview(environment)) instances += notChecked;
-    if (instances > before) services.take(service.name);
-  }
-  return instances > 0 ? { not_checked: { instances, services: services.items, services_total: services.total } } : {};
+function findNotChecked(census: Census, covers: Covers): Pick<Overview, 'not_checked'> {
+  const lists = [...census.environments].flatMap(([environment, { notChecked }]) =>
+    covers(environment) ? notChecked : [],
+  );
+  const names = lists.length === 1 ? [...(lists[0] ?? [])] : [...distinctIn(lists)];
+  const instances = census.countsAmong(covers).notChecked;
+  if (instances === 0) return {};
+  return { not_checked: { instances, services: leadingNames(names, maxNotes), services_total: names.length } };
 }

@@ -39,8 +39,7 @@ export function* describingMinimum(
 
 /** Says why fewer instances count than serve, in words that follow the number. */
 function explainCount(service: ListedService | undefined): string {
-  if (service?.clashingSpellings()) return ' that count for one of its names';
-  return findSurplusIds(service).size > 0 ? ' (the ids of one process count once)' : ' without a warning';
+  return service?.clashingSpellings() ? ' that count for one of its names' : ' without a warning';
 }
 
 /**

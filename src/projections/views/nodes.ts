@@ -17,10 +17,14 @@ import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, silentSince, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
-import { anyNodeNamed, nodesIn, serviceOfNodes } from '../../state/registry/catalog/node-instances.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { anyNodeNamed, serviceOfNodes } from '../../state/registry/catalog/node-instances.ts';
+import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
 import { graceMs } from '../roster/roster.ts';
+import type { Covers } from './subject.ts';
+import { covering } from './subject.ts';
 import type { Records } from './verdict/index.ts';
 import { listOf, quoted } from './why/sentences.ts';
 
@@ -36,6 +40,33 @@ type Listed<Field extends 'node_problems' | 'drained_nodes'> = Pick<Overview, Fi
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
   return node === undefined ? undefined : anyNodeNamed(catalog, node);
+}
+
+/** The ids of the notable nodes, as they were at a revision of the service that stands for the nodes. */
+const notableNodes = new WeakMap<ListedService, { readonly revision: number; readonly ids: ReadonlySet<string> }>();
+
+/** Returns the nodes that are unhealthy, drain or have a refused service. It parses only the nodes that have changed. */
+function* findingNotableNodes(catalog: ReadonlyCatalog): Sliced<readonly Instance[]> {
+  const agents = serviceOfNodes(catalog);
+  if (!agents) return [];
+  const { revision } = agents;
+  let known = notableNodes.get(agents);
+  if (known?.revision !== revision) {
+    const ids = new Set<string>();
+    for (const row of agents.headers()) {
+      if (slice.isOver()) yield;
+      const { id } = row.registration;
+      if (known && row.revision <= known.revision ? known.ids.has(id) : isNotable(instanceOf(row))) ids.add(id);
+    }
+    known = { revision, ids };
+    notableNodes.set(agents, known);
+  }
+  return [...known.ids].flatMap((id) => agents.find(id) ?? []);
+}
+
+function isNotable({ status, maintenance, registration }: Instance): boolean {
+  const isInTrouble = status === 'unhealthy' || maintenance?.draining || refusedServicesOf(registration).length > 0;
+  return Boolean(isInTrouble) && nodeNameOf(registration) !== undefined;
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
@@ -55,7 +86,7 @@ export function* listingNodeProblems(records: Records): Sliced<readonly NodeProb
   const { catalog, refusals, nowMs } = records;
   const agents = serviceOfNodes(catalog);
   if (!agents) return [];
-  const losses = yield* countingLosses(catalog);
+  const losses = yield* countingLosses(catalog, covering(records.environment));
   const problems: NodeProblem[] = [];
   const add = (instance: Instance, { sinceMs, ...details }: Trouble, services = 0) => {
     const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
@@ -63,7 +94,9 @@ export function* listingNodeProblems(records: Records): Sliced<readonly NodeProb
     if (node === undefined || address === undefined || address === details.claimed_from) return;
     problems.push({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
-  for (const instance of agents.instances()) {
+  const struck = [...losses].flatMap(([node, services]) => (services > 1 && anyNodeNamed(catalog, node)) || []);
+  const examined = new Map([...(yield* findingNotableNodes(catalog)), ...struck].map((each) => [each.leaseId, each]));
+  for (const [, instance] of [...examined].sort(([one], [other]) => one - other)) {
     if (slice.isOver()) yield;
     const services = losses.get(nodeNameOf(instance.registration) ?? '') ?? 0;
     const failure =
@@ -106,7 +139,7 @@ function findRefusal(node: Instance): Trouble | undefined {
 /** Returns a sentence on the nodes whose agents cannot register a service, if there are any. */
 export function* describingRefusals(catalog: ReadonlyCatalog, service: string): Sliced<readonly string[]> {
   const [nodes, all]: [string[], RefusedService[]] = [[], []];
-  for (const { instance } of nodesIn(catalog)) {
+  for (const instance of yield* findingNotableNodes(catalog)) {
     if (slice.isOver()) yield;
     const refused = refusedServicesOf(instance.registration).find(({ name }) => name === service);
     if (!refused || silentSince(instance) !== undefined) continue;
@@ -148,7 +181,7 @@ export function* findingDrainedNodes(catalog: ReadonlyCatalog, nowMs: number): S
     maxNodeProblems,
     (one, other) => (drainedMsOf(one) - drainedMsOf(other) || one.revision - other.revision) < 0,
   );
-  for (const { instance } of nodesIn(catalog)) {
+  for (const instance of yield* findingNotableNodes(catalog)) {
     if (slice.isOver()) yield;
     if (instance.maintenance?.draining) oldest.take(instance);
   }
@@ -166,14 +199,14 @@ export function* findingDrainedNodes(catalog: ReadonlyCatalog, nowMs: number): S
   return oldest.total > 0 ? { drained_nodes, drained_nodes_total: oldest.total } : {};
 }
 
-/** Counts, for each node, the services that have an unhealthy instance on it outside the previews. */
-function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, number>> {
+/** Counts, for each node, the services that have a covered instance on it that is unhealthy. */
+function* countingLosses(catalog: ReadonlyCatalog, covers: Covers): Sliced<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const service of [...catalog.unhealthy]) {
     const nodes = new Set<string>();
     for (const instance of standsForNodes(service.name) ? [] : service.headers()) {
       if (slice.isOver()) yield;
-      const isLost = instance.status === 'unhealthy' && !isPreview(instance.registration.metadata.environment);
+      const isLost = instance.status === 'unhealthy' && covers(instance.registration.metadata.environment);
       const node = isLost ? nodeNameOf(unpackRegistration(instance.registration)) : undefined;
       if (node !== undefined) nodes.add(node);
     }

@@ -17,7 +17,11 @@ import { maxFurtherEnvironments } from '../../shared/replicated/environment-refu
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { makeNode } from '../../state/registry/catalog/service-counts.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
+import { lapseMs } from '../roster/roster.ts';
+import { type Census, takingCensus } from './census.ts';
+import { covering, nodeAmong } from './subject.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
 import { beyondPreviews } from './verdict/needs.ts';
 import { counted } from './why/sentences.ts';
@@ -25,24 +29,40 @@ import { counted } from './why/sentences.ts';
 /** The overview warns when a service runs in this many further environments. */
 const crowdedEnvironments = 0.8 * maxFurtherEnvironments;
 
-/** Returns the graph's fields on the previews that have an instance. */
-export function* listingPreviews(records: Records): Sliced<Pick<DependencyGraph, 'previews' | 'outside_previews'>> {
+/**
+ * Returns the graph's fields on the previews that have an instance, or that have lost their last one without a stop.
+ * @param isWanted selects the services
+ */
+export function* listingPreviews(
+  records: Records,
+  isWanted: (service: string) => boolean,
+): Sliced<Pick<DependencyGraph, 'previews' | 'outside_previews'>> {
   const { catalog } = records;
   const verdicts = new Verdicts(records);
   const nodes = new Map<Environment, ServiceNode[]>();
   const oldestMs = new Map<Environment, number>();
   const outside: ServiceNode[] = [];
-  for (const service of servicesWithPreviews(catalog)) {
-    if (beyondPreviews(service)) outside.push(service.nodeOutsidePreviews());
+  const running = [...(yield* takingCensus(catalog)).inPreviews].filter(isWanted);
+  const lost = [...records.rosters.claims.ofPreviews].filter(({ service }) => isWanted(service));
+  for (const name of new Set([...running, ...lost.map(({ service }) => service)])) {
+    const service = beyondPreviews(catalog.service(name));
+    if (service) outside.push(service.nodeOutsidePreviews());
+  }
+  for (const { service, environment, untilMs = 0 } of lost) {
+    const verdict = verdictIn(yield* verdicts.judgingOnce(service), environment);
+    append(nodes, environment, { ...makeNode(service, { up: 0, unknown: 0, unhealthy: 0 }, []), verdict });
+    const lostMs = untilMs - lapseMs;
+    oldestMs.set(environment, Math.min(lostMs, oldestMs.get(environment) ?? lostMs));
+    if (slice.isOver()) yield;
+  }
+  for (const service of running.flatMap((name) => catalog.service(name) ?? [])) {
     const verdict = yield* verdicts.judging(service.name);
-    for (const { registration, registeredAtMs } of service.headers()) {
-      if (slice.isOver()) yield;
-      const { environment } = registration.metadata;
-      if (environment && isPreview(environment))
-        oldestMs.set(environment, Math.min(registeredAtMs, oldestMs.get(environment) ?? registeredAtMs));
-    }
+    yield* notingOldest(service, oldestMs);
     for (const environment of service.environments.filter(isPreview)) {
-      append(nodes, environment, { ...service.nodeIn(environment), verdict: verdictIn(verdict, environment) });
+      append(nodes, environment, {
+        ...nodeAmong(service, covering(environment)),
+        verdict: verdictIn(verdict, environment),
+      });
       if (slice.isOver(service.size)) yield;
     }
   }
@@ -60,6 +80,15 @@ export function* listingPreviews(records: Records): Sliced<Pick<DependencyGraph,
   }
   if (previews.length === 0) return {};
   return { previews, ...(outside.length > 0 && { outside_previews: outside.sort(byName) }) };
+}
+
+function* notingOldest(service: ListedService, oldestMs: Map<Environment, number>): Sliced<void> {
+  for (const { registration, registeredAtMs } of service.headers()) {
+    if (slice.isOver()) yield;
+    const { environment } = registration.metadata;
+    if (environment && isPreview(environment))
+      oldestMs.set(environment, Math.min(registeredAtMs, oldestMs.get(environment) ?? registeredAtMs));
+  }
 }
 
 const byName = (one: ServiceNode, other: ServiceNode): number => (one.name < other.name ? -1 : 1);
@@ -92,26 +121,23 @@ function* findingMissing(
 }
 
 /** Counts the previews for the overview, and returns a note if a service is close to the quota of further environments. */
-export function* countingPreviews(catalog: ReadonlyCatalog): Sliced<{ total: number; note: ServiceNote | undefined }> {
-  const names = new Set<string>();
+export function* countingPreviews(
+  catalog: ReadonlyCatalog,
+  census: Census,
+): Sliced<{ total: number; note: ServiceNote | undefined }> {
+  const total = [...census.environments.keys()].filter(isPreview).length;
   const crowded: { name: string; used: number }[] = [];
-  for (const service of servicesWithPreviews(catalog)) {
-    const { name, furtherEnvironments: used } = service;
-    for (const environment of service.environments) if (isPreview(environment)) names.add(environment);
+  for (const name of census.inPreviews) {
+    const used = catalog.service(name)?.furtherEnvironments ?? 0;
     if (used >= crowdedEnvironments) crowded.push({ name, used });
     if (slice.isOver(used)) yield;
   }
   const [fullest] = crowded.sort((one, other) => other.used - one.used || (one.name < other.name ? -1 : 1));
-  if (!fullest) return { total: names.size, note: undefined };
+  if (!fullest) return { total, note: undefined };
   const others =
     crowded.length > 1 ? ` The limit is also near for ${counted(crowded.length - 1, 'other service')}.` : '';
   const usage = phrase`${typed('service', fullest.name)} runs in ${fullest.used} of at most ${maxFurtherEnvironments} previews and separate environments`;
   const advice = phrase`Run ${typed('command', 'chora-manifest previews')} to find forgotten previews.`;
   const words = phrase`${usage}, and at that limit it cannot register in a new one.${others} ${advice}`;
-  return { total: names.size, note: { service: fullest.name, ...words } };
-}
-
-function* servicesWithPreviews(catalog: ReadonlyCatalog): Iterable<ListedService> {
-  if (!catalog.hasFurtherEnvironments) return;
-  for (const service of catalog.allServices()) if (service.sizeOutsidePreviews < service.size) yield service;
+  return { total, note: { service: fullest.name, ...words } };
 }

@@ -7,7 +7,6 @@ import { isServing, isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
-import type { Environment } from '../../shared/replicated/records.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
@@ -15,11 +14,12 @@ import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
+import type { Covers } from './subject.ts';
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;
 
-/** `lastEventOf` cannot pause, so it gives up after this many events of previews. */
+/** `lastEventOf` cannot pause, so it gives up after this many events of other environments. */
 const maxSkippedEvents = 1_000;
 
 /** Returns the crash or the expiry of an instance with its whole record, if the history still has that event in memory. */
@@ -28,23 +28,23 @@ export function removalOf(seen: InstanceObservation, history: LocalEvents): Regi
   return isLost(seen) && isKnown ? history.localAt(seen.revision) : null;
 }
 
-/** Returns the latest event of a service outside the previews, among the events that are in memory. */
-export function lastEventOf(service: string, history: LocalEvents): RegistryEvent | undefined {
+/** Returns the latest event of the covered instances of a service, among the events that are in memory. */
+export function lastEventOf(service: string, history: LocalEvents, covers: Covers): RegistryEvent | undefined {
   for (const event of atMost(history.ofService(service), maxSkippedEvents))
-    if (!isPreview(eventHeaderOf(event).instance.registration.metadata.environment)) return event;
+    if (covers(eventHeaderOf(event).instance.registration.metadata.environment)) return event;
   return undefined;
 }
 
 /**
  * Reconstructs how many instances served over the last 30 minutes.
- * @param up the number of instances that served at `now.revision`; later events are ignored
+ * @param up the number of covered ids that served at `now.revision`; later events are ignored
  */
 export function* findingUpHistory(
   service: string,
   history: LocalEvents,
   now: { readonly revision: number; readonly wallMs: number },
   up: number,
-  environment?: Environment,
+  covers: Covers,
 ): Sliced<Problem['up_history']> {
   const beginMs = Math.max(now.wallMs - upHistoryMs, history.startMs);
   const changes: { readonly atMs: number; readonly up: number }[] = [];
@@ -53,7 +53,7 @@ export function* findingUpHistory(
     if (slice.isOver()) yield;
     if (event.revision > now.revision) continue;
     if (event.atMs <= beginMs || changes.length > maxUpChanges) break;
-    const change = upChangeOf(event, environment);
+    const change = upChangeOf(event, covers);
     if (change !== 0 && changes.at(-1)?.atMs !== event.atMs) changes.push({ atMs: event.atMs, up: upThen });
     upThen -= change;
   }
@@ -61,15 +61,11 @@ export function* findingUpHistory(
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
 }
 
-/**
- * Returns by how much an event has changed the number of serving instances.
- * @param environment if given, only instances in this environment count, and otherwise all outside the previews
- */
-export function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
+/** Returns by how much an event has changed the number of the covered ids that serve. */
+export function upChangeOf(event: RegistryEvent, covers: Covers): number {
   const { instance, previous } = eventHeaderOf(event);
-  const counts = (own: Environment | undefined): boolean => (environment ? own === environment : !isPreview(own));
   const serves = (each: InstanceHeader | null): boolean =>
-    !!each && isServing(each) && counts(each.registration.metadata.environment);
+    !!each && isServing(each) && covers(each.registration.metadata.environment);
   return Number(!isRemoval(event) && serves(instance)) - Number(serves(previous));
 }
 

@@ -6,7 +6,6 @@ import { lastingSilenceIn } from '../../shared/model/causes/disturbances.ts';
 import type { Silence } from '../../shared/model/overview.ts';
 import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
 import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
-import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, silentSince } from '../../shared/replicated/nodes/nodes.ts';
 import { nodesIn } from '../../state/registry/catalog/node-instances.ts';
@@ -15,6 +14,7 @@ import { isSpared } from '../../state/registry/presumptions.ts';
 import { lastFailedCheckOf, unhealthySince } from '../roster/failures.ts';
 import { removalOf } from './service-past.ts';
 import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
+import { covering } from './subject.ts';
 import type { Records } from './verdict/index.ts';
 import { recentFailuresIn } from './verdict/shortage.ts';
 import { tallying } from './verdict/tally.ts';
@@ -43,13 +43,16 @@ export function* findingSilences(records: Records): Sliced<readonly Silence[]> {
   return silences;
 }
 
-function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance[]> {
+function* findingSilent({ catalog, rosters, history, environment }: Records): Sliced<Instance[]> {
+  const covers = covering(environment);
   const failed: Instance[] = [];
   for (const name of new Set([...Array.from(catalog.unhealthy, (each) => each.name), ...rosters.notableServices()])) {
     const service = catalog.service(name);
     const tallies = [...(yield* tallying(service))];
-    const ids = tallies.flatMap(([environment, { unhealthy }]) => (isPreview(environment) ? [] : unhealthy));
-    const expired = recentFailuresIn(rosters.of(name)).expired.filter(({ of }) => of.fate === 'expired');
+    const ids = tallies.flatMap(([each, { unhealthy }]) => (covers(each) ? unhealthy : []));
+    const expired = recentFailuresIn(rosters.of(name)).expired.filter(
+      ({ of }) => of.fate === 'expired' && covers(of.environment),
+    );
     for (const each of [...ids, ...expired]) {
       if (slice.isOver()) yield;
       const instance = typeof each === 'string' ? service?.find(each) : removalOf(each.of, history)?.instance;
@@ -61,14 +64,15 @@ function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance
   return failed;
 }
 
-function* describingMass({ catalog }: Records, mass: ClusterEvent, failed: Instance[]): Sliced<Silence> {
+function* describingMass({ catalog, environment }: Records, mass: ClusterEvent, failed: Instance[]): Sliced<Silence> {
   const { text, at } = mass;
   const instances = [...failed];
   for (const service of catalog.allServices()) {
     if (slice.isOver()) yield;
     for (const instance of service.counts.unknown > 0 ? service.instances() : []) {
       if (slice.isOver()) yield;
-      if (isSpared(instance) && isTakenAsUp(instance) && !isNodeInstance(instance.registration))
+      const isCovered = covering(environment)(instance.registration.metadata.environment);
+      if (isCovered && isSpared(instance) && isTakenAsUp(instance) && !isNodeInstance(instance.registration))
         instances.push(instance);
     }
   }

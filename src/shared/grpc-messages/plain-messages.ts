@@ -138,7 +138,10 @@ const optionalLists = [
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent, type }: protobuf.Field): boolean {
   if (['Verdict', 'ServiceFact', 'RecordedChange'].includes(parent?.name ?? '')) return true;
-  if (['ServiceFact', 'TextPart', 'RecordedChange', 'Statement'].includes(type) || optionalLists.includes(name))
+  if (
+    ['ServiceFact', 'TextPart', 'RecordedChange', 'Statement', 'EnvironmentState'].includes(type) ||
+    optionalLists.includes(name)
+  )
     return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;

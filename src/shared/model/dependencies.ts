@@ -25,7 +25,7 @@ export interface MissingService {
 export interface Preview {
   readonly environment: Environment;
   readonly base: Environment;
-  /** When the oldest of its listed instances registered. */
+  /** When the oldest of its listed instances registered, or when it lost a service before that. */
   readonly since: string;
   /** The counts, the dependencies and the verdicts are those in this preview. */
   readonly services: readonly ServiceNode[];
@@ -35,7 +35,7 @@ export interface Preview {
 
 /**
  * The graph shows which service depends on which. All lists are sorted by name, so all members return the same graph.
- * It covers all environments, and `preview-graph.ts` takes the previews apart.
+ * Unless the query names an environment, it covers all of them, and `preview-graph.ts` takes the previews apart.
  */
 export interface DependencyGraph {
   readonly services: readonly ServiceNode[];
@@ -55,6 +55,13 @@ export interface DependencyGraph {
   readonly previews?: readonly Preview[] | undefined;
   /** The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews. */
   readonly outside_previews?: readonly ServiceNode[] | undefined;
+}
+
+/** Asks for the dependencies or the dependents of one service. */
+export interface Relations {
+  readonly service: string;
+  readonly direction: 'dependencies' | 'dependents';
+  readonly transitive: boolean;
 }
 
 /** A direct or indirect dependency or dependent of the service that a query asks about. */

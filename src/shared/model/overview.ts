@@ -9,8 +9,7 @@ import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
  * The verdict decides whether a service has a problem. The kind says which of its instances are affected:
  *
  * - `missing`: it has no instance, and other services depend on it, or did until they expired.
- * - `down`: it has instances, but none is up. This also applies if none is up in production, although the service runs
- *   there, ran there recently, or is needed there.
+ * - `down`: it has instances, but none is up.
  * - `unhealthy`: some of its instances are unhealthy.
  * - `expired`: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and
  *   were not replaced.
@@ -48,7 +47,7 @@ export interface EnvironmentCounts extends Pick<Problem, 'instances' | 'instance
   readonly environment: Environment;
 }
 
-/** A service that needs attention. */
+/** A service that needs attention in the environment of its verdict. All counts and names are those in that environment. */
 export interface Problem {
   readonly service: string;
   readonly kind: ProblemKind;
@@ -61,7 +60,7 @@ export interface Problem {
   /** Instances that crashed or expired in the last hour, and were not replaced. */
   readonly instances_expired: number;
   /**
-   * The instance counts for each environment, with production first. Instances without an environment are not counted
+   * The instance counts for the environment of the verdict and each of its others, with production first. Instances without an environment are not counted
    * here.
    */
   readonly environments: readonly EnvironmentCounts[];
@@ -95,8 +94,7 @@ export interface Problem {
     readonly at: string;
   } | null;
   /**
-   * The number of instances that served over the last 30 minutes: the first value, and the latest 60 changes. If the
-   * service is down only in production, only instances in production count.
+   * The number of instances that served over the last 30 minutes: the first value, and the latest 60 changes.
    */
   readonly up_history: readonly { readonly at: string; readonly up: number }[];
 }
@@ -144,8 +142,19 @@ export interface Silence {
 /** States the count and the facts of a service that needs no attention, but has a large or repeated loss, a start or failing calls. */
 export type ServiceNote = MinimumNote;
 
-/** What is registered, and what needs attention. */
+/** An environment or a preview that has an instance or a problem. */
+export interface EnvironmentState {
+  readonly environment: Environment;
+  /** The number of its own services that are in trouble. */
+  readonly problems: number;
+}
+
+/** What is registered, and what needs attention. The counts of instances count the ids of one process once. */
 export interface Overview {
+  /** The environment that the query has named. The field is absent if the overview covers all environments. */
+  readonly environment?: Environment | undefined;
+  /** The list has all environments, whatever the query has named, with production first. The field is absent without any. */
+  readonly environments?: readonly EnvironmentState[] | undefined;
   /** Time of this overview, by the clock of the leader. */
   readonly at: string;
   readonly services: number;

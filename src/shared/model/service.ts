@@ -7,7 +7,7 @@ import type { InstanceRecord, RegistrationResult } from '../replicated/records.t
 import type { Finding } from './advice/findings.ts';
 import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
-import type { DependencyGraph } from './dependencies.ts';
+import type { DependencyGraph, Relations } from './dependencies.ts';
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from './drains/node-drains.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
@@ -57,6 +57,17 @@ export interface LongPoll {
 export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency | undefined;
   readonly longPoll?: LongPoll | undefined;
+}
+
+/** Selects what a report is about. */
+export interface ReportQuery {
+  /** Limits the report to what the callers in this environment find. Production includes the instances without an environment. */
+  readonly environment?: string | undefined;
+}
+
+export interface GraphQuery extends ReportQuery {
+  /** Only a member's own registry can limit the graph to the relations of one service. */
+  readonly around?: Relations | undefined;
 }
 
 /** Where a request came from. */
@@ -266,9 +277,9 @@ export interface RegistryService {
   /** Finds the services that fit a task, with the best first, and returns one instance of each that is up. */
   capabilities(query: CapabilityQuery, options?: ServedOptions): Promise<ReadResponse<readonly InstanceRecord[]>>;
   /** Returns the dependency graph of all services. */
-  dependencies(options?: ServedOptions): Promise<ReadResponse<DependencyGraph>>;
+  dependencies(options?: ServedOptions & GraphQuery): Promise<ReadResponse<DependencyGraph>>;
   /** Returns the numbers of services and instances, and the services that need attention. */
-  overview(options?: ServedOptions): Promise<ReadResponse<Overview>>;
+  overview(options?: ServedOptions & ReportQuery): Promise<ReadResponse<Overview>>;
   /**
    * Streams the changes of the matching instances in the order of their revisions, without gaps or duplicates. The
    * stream begins with a `progress` event, or with the current state if the query asks for it. That first revision is

@@ -2,7 +2,7 @@
 
 import { membersService } from '../replicated/members-service.ts';
 import type { Overview, Problem } from './overview.ts';
-import { verdictText } from './verdict.ts';
+import { placedVerdictText } from './verdict.ts';
 
 /** The sentence names at most this many services. */
 const maxNames = 3;
@@ -25,7 +25,7 @@ export function troubleClauses(overview: Overview): readonly TroubleClause[] {
       .map((problem) => ({
         service: problem.service,
         problem,
-        text: problem.verdict ? ` is ${verdictText(problem.verdict)}` : ' needs attention',
+        text: problem.verdict ? ` is ${placedVerdictText(problem.verdict, overview.environment)}` : ' needs attention',
       })),
     ...vanished_services.map(({ service, environment }) => ({
       service,

@@ -174,7 +174,7 @@ export interface EnvironmentVerdict {
   readonly shared_with?: string | undefined;
   /** True if production does not claim the service, so that callers without an environment get staging and development too. */
   readonly unclaimed?: boolean | undefined;
-  /** The number of local instances that are up and do not drain. */
+  /** The number of local instances that are up and do not drain. All counts of a verdict count the ids of one process once. */
   readonly serving: number;
   /** The number of local instances that are unhealthy, or that were lost and whose places are still vacant. */
   readonly failed: number;
@@ -303,6 +303,15 @@ export function verdictText(verdict: Verdict): string {
   if (region === undefined) return words + remarkOnChecks(verdict);
   if (state === 'failed_over') return `${words} to the region ${region}`;
   return state === 'draining' ? `${words}, and up in the region ${region}` : `${words} in the region ${region}`;
+}
+
+/**
+ * Works like `verdictText` for a report that lists several services, and always names an environment other than its own.
+ * @param own the environment of the report, which is production for a report on all environments
+ */
+export function placedVerdictText(verdict: Verdict, own: string = assumedEnvironment): string {
+  const { environment = own } = verdict;
+  return verdictText(verdict) + (environment === own || namesEnvironment(verdict) ? '' : ` in ${environment}`);
 }
 
 /** The word "up" alone would vouch for instances that nothing observes. */

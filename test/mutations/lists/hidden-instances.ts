@@ -24,8 +24,10 @@ export const hiddenInstanceMutations: readonly Mutation[] = [
     problem: null,
     title: 'A limited reader gets the overview',
     file: 'src/server/api/operations.ts',
-    search: 'overview: read(({ registry }, _, options) => registry.overview(options)),',
-    replacement: 'overview: forLimitedReaders(read(({ registry }, _, options) => registry.overview(options))),',
+    search:
+      'read(({ registry }, query: ReportQuery | undefined, options) =>\n    registry.overview({ ...options, ...query }),\n  )',
+    replacement:
+      'forLimitedReaders(read(({ registry }, query, options) => registry.overview({ ...options, ...query })))',
     caughtBy,
   },
 ];

@@ -22,8 +22,8 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'The overview misses a service that has only warnings in one environment and passes in another',
     file: 'src/projections/views/verdict/tally.ts',
-    search: ' || (first && service.sizeIn(first) < size)',
-    replacement: '',
+    search: 'if (unseen.size === 0) return true;',
+    replacement: 'return true;',
     caughtBy: [{ test: 'test/projections/views/verdict/states.gate.test.ts' }],
   },
   {

@@ -31,7 +31,7 @@ test('reports a service as down if it is down in production, even after its inst
   ]);
   machine.expire(lease_id, 'removed');
   expect(problems()).toMatchObject([
-    { kind: 'down', since, environments: [{ ...production, instances: 0, instances_expired: 1 }, inStaging] },
+    { kind: 'expired', since, environments: [{ ...production, instances: 0, instances_expired: 1 }, inStaging] },
   ]);
   const replacing = machine.register('ledger', 'd', production);
   machine.pass(1_000);
@@ -45,7 +45,7 @@ test('reports a service that production needs and that runs only in staging', ()
   machine.register('billing', 'b', { ...staging, dependencies: ['ledger'] });
   expect(problems()).toEqual([]);
   machine.register('billing', 'c', { ...production, dependencies: ['ledger'] });
-  expect(problems()).toMatchObject([{ service: 'ledger', kind: 'down', environments: [production, staging] }]);
+  expect(problems()).toMatchObject([{ service: 'ledger', kind: 'missing', environments: [production, staging] }]);
   // It may serve production.
   machine.register('ledger', 'b');
   expect(problems()).toEqual([]);

@@ -27,6 +27,7 @@ test('counts services and instances, and finds no problem if all are up', () => 
     at: '2023-11-14T22:13:20.000Z',
     services: 2,
     services_missing: 0,
+    environments: [{ environment: 'production', problems: 0 }],
     instances: 3,
     instances_up: 3,
     instances_serving: 3,
@@ -129,7 +130,7 @@ test('lists a service while no candidate of an environment can lead, but not dur
     ['draining', undefined],
   ]);
   drain('c');
-  expect(texts()).toEqual(["no instance in Consul's API, and no leader (draining)"]);
+  expect(texts()).toEqual(['no leader (draining)']);
   machine.deregister('db', 'c');
   expect(texts()).toEqual(['no leader in production (draining)']);
   machine.pass(120_000);
@@ -352,7 +353,7 @@ test('an instance in another environment replaces no failed one', () => {
   machine.pass(60_000);
   machine.expire(lease_id, 'removed');
   machine.register('web', 'test', { environment: 'staging' });
-  expect(overview().problems).toMatchObject([{ kind: 'down', instances_expired: 1 }]);
+  expect(overview().problems).toMatchObject([{ kind: 'expired', instances_expired: 1 }]);
   machine.register('web', 'new', { environment: 'production' });
   // This is no deployment, which would replace nothing.
   machine.deregister('web', 'test');

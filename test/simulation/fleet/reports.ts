@@ -1,7 +1,7 @@
 /** Reads the reports as somebody on call would, and puts them into words for the story. */
 
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
-import { problemsIn } from '../../../src/cli/terminal/verdicts.ts';
+
 import type { Member } from '../../../src/member/member.ts';
 import { readProblems } from '../../../src/server/api/mcp/problems.ts';
 import type { McpReader } from '../../../src/server/api/mcp/reader.ts';
@@ -47,7 +47,7 @@ export async function readReports(member: Member, { name, environment }: Service
   const { appliedIndex } = member.status();
   const callsReportedMs = findLatestCallReportMs(member);
   const [{ value: overview }, { value: why }] = await Promise.all([
-    registry.overview(),
+    registry.overview({ environment: environment ?? 'production' }),
     registry.why({ service: name, environment }),
   ]);
   const own = (verdict: Verdict | undefined) =>
@@ -55,13 +55,13 @@ export async function readReports(member: Member, { name, environment }: Service
       (each) => (each?.environment ?? 'production') === (environment ?? 'production'),
     );
   const problem = own(overview.problems.find(({ service }) => service === name)?.verdict);
-  const status = renderOverview(overview, false, environment);
+  const status = renderOverview(overview, false);
   const [headline = '', ...rest] = status.split('\n');
   const lines = rest.filter((line) => isAbout(name, line));
-  const narrowed = problemsIn(overview, environment);
+
   // The tool gets the overview that was read already, because a further request would change the course of the day.
-  const tool = await readProblems({ run: async () => ({ value: narrowed }) } as unknown as McpReader, 'stale');
-  const listed = narrowed.problems.find(({ service }) => service === name);
+  const tool = await readProblems({ run: async () => ({ value: overview }) } as unknown as McpReader, 'stale');
+  const listed = overview.problems.find(({ service }) => service === name);
   const row = rest.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
   return {
     problem: problem?.needs_attention ? problem : undefined,
@@ -70,7 +70,7 @@ export async function readReports(member: Member, { name, environment }: Service
     row,
     status,
     lines,
-    overview: narrowed,
+    overview,
     tool,
     breaks: listed ? impactOf(listed).broken : [],
     why,

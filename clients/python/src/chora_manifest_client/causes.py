@@ -269,5 +269,7 @@ class Explanation(_ExplanationBase, total=False):
     changes: List[RecordedChange]
     #: If ``changes`` may lack some changes, the history has all of them from this time on.
     more_changes_since: str
+    #: The environment that the explanation is about.
+    environment: str
     #: The parts of the summary in their order.
     statements: List[Statement]

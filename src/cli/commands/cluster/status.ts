@@ -5,7 +5,6 @@ import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../shared/model/advice/findings.ts';
 import { requiredStep, stepsForUnreachable } from '../../../shared/model/advice/next-step.ts';
 import { roleOf } from '../../../shared/model/member-role.ts';
-import type { ServiceNote } from '../../../shared/model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
@@ -28,7 +27,6 @@ import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Colour, type Column, paint, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { renderGap, renderOverview, troubleText } from '../../terminal/overview.ts';
-import { notesIn, problemsIn } from '../../terminal/verdicts.ts';
 
 export { renderOverview };
 
@@ -99,8 +97,6 @@ function renderStatus(
   status: ClusterStatus,
   { overview, sources, ageMs, refusal }: ServicesStatus,
   colour: boolean,
-  environment: string | undefined,
-  hasPreviewNotes: boolean,
 ): string {
   const outside = whyOutside(status);
   if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
@@ -115,9 +111,7 @@ function renderStatus(
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const problem = problemTextOf(status);
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
-  const services = overview
-    ? `${renderOverview(overview, colour, environment, hasPreviewNotes)}${renderGap(overview)}`
-    : '';
+  const services = overview ? `${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const region =
     status.datacenter && sources.some(({ remote }) => remote) ? `, region ${printable(status.datacenter)}` : '';
   const level = `feature level ${status.feature_level}${region}`;
@@ -129,7 +123,7 @@ function renderStatus(
   // A limited reader gets no findings, and a next step without them could be wrong.
   const rest = refusal ? '' : renderSources(sources, colour) + renderNextStep(status);
   // A problem of the cluster stays first, because it can affect every service.
-  const trouble = overview && !problem && troubleText(overview, environment);
+  const trouble = overview && !problem && troubleText(overview);
   if (trouble) return `${paint(printable(trouble), 'red', colour)}\n${age}${services}\n${cluster}${rest}`;
   return `${cluster}${age}${services && `\n${services}`}${rest}`;
 }
@@ -175,14 +169,12 @@ function renderSources(sources: readonly SourceRecord[], colour: boolean): strin
 }
 
 /** Returns the fields that JSON and YAML have besides the status of the cluster. They hold what the text shows. */
-function dataOf({ overview, sources, ageMs }: ServicesStatus, environment: string | undefined): object {
+function dataOf({ overview, sources, ageMs }: ServicesStatus): object {
   if (!overview) return { overview, overview_age_ms: null, sources };
   const notes = (['vanished_services', 'minimum_notes', 'drained_instances', 'service_notes'] as const).map((field) => {
-    const all = overview[field] ?? [];
-    const kept = notesIn<Pick<ServiceNote, 'environment'>>(all, environment);
-    return { [field]: kept, [`${field}_total`]: (overview[`${field}_total`] ?? 0) - all.length + kept.length };
+    return { [field]: overview[field] ?? [], [`${field}_total`]: overview[`${field}_total`] ?? 0 };
   });
-  return { overview: Object.assign({}, problemsIn(overview, environment), ...notes), overview_age_ms: ageMs, sources };
+  return { overview: Object.assign({}, overview, ...notes), overview_age_ms: ageMs, sources };
 }
 
 export function addStatusCommand(program: CommandWithHelp, io: CommandIo): void {
@@ -194,7 +186,11 @@ export function addStatusCommand(program: CommandWithHelp, io: CommandIo): void 
         'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
         'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',
     )
-    .option('--environment <NAME>', 'list only the services that need attention in this environment', once)
+    .option(
+      '--environment <NAME>',
+      'show only the services of this environment, and those that it borrows or shares',
+      once,
+    )
     .addExamples(`
   $ chora-manifest status
   $ chora-manifest status --url http://10.0.0.2:8500
@@ -216,17 +212,15 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   // Without a leader the lease clock stops, so the state of services and the age of sources would be misleading.
   const asked = status.leader === null ? undefined : shown;
   const findAll = async () => (await survey(views, flags, timeoutMs)).verified;
-  const services = asked ? await currentServices(asked, findAll) : noServices;
+  const services = asked ? await currentServices(asked, findAll, environment) : noServices;
   const isOfPreview = asked && services.overview && environment && isPreview(environment);
   const preview_notes = isOfPreview ? await readPreviewNotes(asked, environment).catch(warnOfPreview(io)) : undefined;
   const data = await renderData(
-    { ...status, ...dataOf(services, environment), ...(preview_notes && { preview_notes }) },
+    { ...status, ...dataOf(services), ...(preview_notes && { preview_notes }) },
     flags.output,
   );
   const notes = preview_notes?.map((note) => `${paint(printable(writeLocally(note)), 'red', io.colour)}\n`).join('');
-  io.write(
-    data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour, environment, Boolean(notes)),
-  );
+  io.write(data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour));
   if (services.refusal) io.writeError(`note: this shows no problems and no services. ${printable(services.refusal)}\n`);
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.

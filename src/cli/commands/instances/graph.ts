@@ -1,6 +1,6 @@
 import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
-import { graphIn } from '../../../shared/model/environment-graph.ts';
-import { findOnlyPreview } from '../../../shared/model/preview-graph.ts';
+import { inOneGo } from '../../../shared/base/slices.ts';
+import { findOnlyPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { nameQuestion } from '../../../shared/replicated/validation/meant-name.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
@@ -42,13 +42,14 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
   const environment =
     flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
   const client = await clientFor(flags);
-  const received = await client.dependencies();
+  const received = await client.dependencies({ environment });
   // Scripts get all environments, as from the API, while a picture omits the previews.
   const isWhole = environment === undefined && (flags.output === 'json' || flags.output === 'yaml');
   const preview = isWhole || environment || name === null ? undefined : findOnlyPreview(received, name)?.environment;
   if (preview) io.writeError(`note: ${name} runs only in previews, so this is the graph of ${printable(preview)}.\n`);
   const shown = environment ?? preview;
-  const whole = isWhole ? received : graphIn(received, shown);
+  const own = preview ? await client.dependencies({ environment: preview }) : received;
+  const whole = isWhole ? own : inOneGo(omittingPreviews(own));
   const direction = flags.dependents ? 'dependents' : 'dependencies';
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {

@@ -14,7 +14,7 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
-import { colourOfState, notesIn, problemsIn, stateText } from '../../terminal/verdicts.ts';
+import { colourOfState, stateText } from '../../terminal/verdicts.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
 
@@ -96,9 +96,9 @@ async function notesOnAbsent(client: ManifestClient, filter: InstanceFilter): Pr
   const isAsked = ({ service }: { readonly service: string }): boolean =>
     service.startsWith(filter.name ?? '') && (filter.services?.includes(service) ?? true);
   try {
-    const { problems, vanished_services } = problemsIn(await client.overview(), filter.environment);
+    const { problems, vanished_services = [] } = await client.overview({ environment: filter.environment });
     const absent = problems.filter((each) => each.instances === 0 && isAsked(each)).map(({ service }) => service);
-    const vanished = notesIn(vanished_services, filter.environment).filter(isAsked);
+    const vanished = vanished_services.filter(isAsked);
     return [...(absent.length > 0 ? [absentText(absent)] : []), ...vanished.map(({ text }) => text)];
   } catch (error) {
     if (error instanceof RegistryError) return [];

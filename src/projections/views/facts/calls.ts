@@ -3,6 +3,7 @@
 import { groupBy } from '../../../shared/base/groups.ts';
 import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
+import { sizeAmong } from '../subject.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import { describeShare, findWorkingCalls, type Reports, sumOf } from '../verdict/call-shares.ts';
 import {
@@ -168,5 +169,8 @@ const byCalled = (all: Reports) => groupBy(all, ({ name }) => name);
 /** The calls to some instances do not stand for all calls to a service. */
 function nameOfCalled({ catalog }: CallRecords, called: string, some: Reports): string {
   const { size } = new Set(some.map(({ id }) => id));
-  return size < (catalog.service(called)?.size ?? 0) ? `${counted(size, 'instance')} of ${called}` : called;
+  const environments = new Set(some.map(({ calledIn }) => calledIn ?? ''));
+  return size < sizeAmong(catalog.service(called), (each) => environments.has(each ?? ''))
+    ? `${counted(size, 'instance')} of ${called}`
+    : called;
 }

@@ -3,9 +3,10 @@
 import { append } from '../../../shared/base/groups.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
-import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { findingUpHistory } from '../service-past.ts';
+import { findingCovers } from '../verdict/scopes.ts';
+import { countingServingIds } from '../verdict/tally.ts';
 import { findingChanges } from '../why/changes.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { earliestMsOf, isFailureKind } from '../why/losses.ts';
@@ -44,12 +45,14 @@ export function* findingMoves({ allEvents, covers, roster, verdict }: Scene): Sl
 
 /** States the latest time without a serving instance that was near one of the beginnings, if the service serves again. */
 export function* findingEndedOutage(
-  { service, verdict, history }: Pick<Scene, 'service' | 'verdict' | 'history'>,
+  { service, verdict, history, catalog }: Pick<Scene, 'service' | 'verdict' | 'history' | 'catalog'>,
   beginnings: readonly number[],
 ): Sliced<FoundFact[]> {
   if (verdict.serving === 0 || beginnings.length === 0) return [];
   const now = { revision: history.lastRevision, wallMs: Math.min(...beginnings) + shortlyMs };
-  const counts = yield* findingUpHistory(service, history, now, verdict.serving, namedEnvironmentOf(verdict));
+  const listed = catalog.service(service);
+  const covers = yield* findingCovers(listed, verdict);
+  const counts = yield* findingUpHistory(service, history, now, yield* countingServingIds(listed, covers), covers);
   const times = counts.map(({ at }) => Date.parse(at));
   const isNear = (fromMs = 0, toMs = -Infinity) =>
     beginnings.some((ms) => fromMs <= ms + noticeMs && ms <= toMs + shortlyMs);

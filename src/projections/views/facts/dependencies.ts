@@ -3,20 +3,15 @@
 import { groupBy } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type Phrase, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
-import {
-  namedEnvironmentOf,
-  serves,
-  type Verdict,
-  verdictFor,
-  verdictIn,
-  verdictsOf,
-  verdictText,
-} from '../../../shared/model/verdict.ts';
+import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
+import { namedEnvironmentOf, serves, type Verdict, verdictText } from '../../../shared/model/verdict.ts';
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import { environmentOfVerdict, isInTrouble, nodeAmong, verdictSeenBy } from '../subject.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
-import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
+import { maxDependencies } from '../why/dependencies.ts';
 import { listOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
 import { describingBoundary } from './boundary.ts';
@@ -28,28 +23,24 @@ import type { FoundFact, Scene } from './scene.ts';
 /** The words for the state of a dependency. */
 type State = Phrase & Pick<FoundFact, 'isOver'>;
 
-/** States each direct dependency that is in trouble or has just been, and each indirect one that no local instance serves. */
+/** States each direct dependency that is in trouble or has just been, and each indirect one that is down or has just been. */
 export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known: FoundFact[]): Sliced<FoundFact[]> {
   const own = metadataOf(scene);
   const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
-  const names = new Set(direct);
+  // Each dependency is looked up from the environment of its own caller, which a shared or borrowed service changes.
+  const callers = new Map([...direct].map((name) => [name, own?.environment]));
   const stated: (State & { readonly name: string })[] = [];
   const beginnings = beginningsOf(known);
   const outages: FoundFact[] = [];
-  for (const name of names) {
+  for (const [name, caller] of callers) {
     if (slice.isOver(longStep)) yield;
     if (name === scene.service) continue;
-    const whole = yield* verdicts.judgingOnce(name);
-    const verdict = own?.environment ? verdictIn(whole, own.environment) : verdictFor(undefined, whole);
+    const verdict = verdictSeenBy(caller, yield* verdicts.judgingOnce(name));
     for (const each of listDependencies(scene.catalog.service(name), verdict))
-      if (names.size < maxDependencies) names.add(each);
-    const subject = { service: name, verdict, history: scene.history };
-    const ended = direct.has(name) ? yield* findingEndedOutage(subject, beginnings) : [];
-    outages.push(...ended, ...(yield* findingLossInPreview(scene, name, verdict)));
-    const refusal = direct.has(name) && !serves(verdict) && (yield* describingBoundary(scene, name, own?.environment));
-    if (refusal) outages.push({ kind: 'dependency', subject: name, service: name, text: refusal });
-    const text = troubleText(verdict, whole, direct.has(name));
-    const state = text ? { text } : direct.has(name) && ended.length === 0 && describeServing(scene, name, verdict);
+      if (callers.size < maxDependencies && !callers.has(each)) callers.set(each, namedEnvironmentOf(verdict));
+    const examining = direct.has(name) ? examiningDirect : examiningIndirect;
+    const { facts, state } = yield* examining(scene, { ...scene, service: name, verdict }, beginnings, caller);
+    outages.push(...facts, ...(yield* findingLossInPreview(scene, name, verdict)));
     const isKnown =
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
     if (state && !isKnown) stated.push({ ...state, name });
@@ -67,13 +58,43 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
   return [...states, ...outages.slice(0, maxReasons)];
 }
 
-/** Returns the dependencies of one of the instances that a verdict is about. */
-function listDependencies(service: ListedService | undefined, verdict: Verdict): readonly string[] {
-  if (verdict.state === 'stopped') return [];
-  const environment = namedEnvironmentOf(verdict);
-  for (const instance of service?.headers() ?? [])
-    if (instance.registration.metadata.environment === environment) return dependenciesOf(instance);
-  return [];
+type Dependency = Pick<Scene, 'service' | 'verdict' | 'history' | 'catalog'>;
+
+interface Examined {
+  readonly facts: readonly FoundFact[];
+  readonly state: State | undefined;
+}
+
+function* examiningDirect(
+  scene: Scene,
+  dependency: Dependency,
+  beginnings: number[],
+  caller?: Environment,
+): Sliced<Examined> {
+  const { service, verdict } = dependency;
+  const facts = yield* findingEndedOutage(dependency, beginnings);
+  const serving = facts.length > 0 ? undefined : describeServing(scene, service, verdict);
+  const state = isOut(verdict) || isInTrouble(verdict) ? describeTrouble(scene, verdict) : serving;
+  const refusal = !serves(verdict) && (yield* describingBoundary(scene, service, caller));
+  if (refusal) facts.push({ kind: 'dependency', subject: service, service, text: refusal });
+  return { facts: facts.length > 0 || state ? facts : yield* findingRecentOutage(scene, dependency), state };
+}
+
+function* examiningIndirect(scene: Scene, dependency: Dependency, beginnings: number[]): Sliced<Examined> {
+  const { verdict } = dependency;
+  const facts = yield* findingEndedOutage(dependency, beginnings);
+  const state = isOut(verdict) ? describeTrouble(scene, verdict) : undefined;
+  return { facts: facts.length > 0 ? facts : yield* findingRecentOutage(scene, dependency), state };
+}
+
+function* findingRecentOutage({ nowMs }: Scene, dependency: Dependency): Sliced<FoundFact[]> {
+  return (yield* findingEndedOutage(dependency, [nowMs])).map((fact) => ({ ...fact, isOver: true }));
+}
+
+/** Returns the dependencies of the instances that a verdict is about. */
+function listDependencies(service: ListedService | undefined, verdict: EnvironmentVerdict): readonly string[] {
+  if (!service || verdict.state === 'stopped') return [];
+  return nodeAmong(service, (each) => each === namedEnvironmentOf(verdict)).dependencies;
 }
 
 function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {
@@ -82,9 +103,14 @@ function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sl
   return loss ? [{ ...loss, kind: 'dependency', subject: name, service: name, ...phrase`Its dependency ${loss}` }] : [];
 }
 
-function troubleText(verdict: Verdict, whole: Verdict, isDirect: boolean): string | null {
-  const isOut = !serves(verdict) || verdict.region !== undefined;
-  return isOut || (isDirect && verdict.needs_attention) ? verdictText({ ...verdict, others: verdictsOf(whole) }) : null;
+const isOut = (verdict: EnvironmentVerdict): boolean => !serves(verdict) || verdict.region !== undefined;
+
+/** The words name the environment of a dependency if it is not that of the report, or if the dependency runs only elsewhere. */
+function describeTrouble(scene: Scene, verdict: EnvironmentVerdict): State {
+  const environment = environmentOfVerdict(verdict);
+  const isElsewhere =
+    verdict.state === 'stopped' ? verdict.environment : environment !== environmentOfVerdict(scene.verdict);
+  return { text: `${verdictText(verdict)}${isElsewhere ? ` in ${environment}` : ''}` };
 }
 
 /** A dependency that serves can have failed a moment ago, and it can be down if nothing would notice its failure. */

@@ -6,14 +6,7 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { filtering } from '../../../shared/base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
-import {
-  type EnvironmentVerdict,
-  expectAdvice,
-  stateText,
-  type Verdict,
-  verdictsOf,
-} from '../../../shared/model/verdict.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { type EnvironmentVerdict, expectAdvice, stateText, type Verdict } from '../../../shared/model/verdict.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
@@ -31,7 +24,6 @@ import { findingMoves } from './changes.ts';
 import { findingDependencyFacts } from './dependencies.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts, findingNotChecked } from './instances.ts';
-import { lacksInPreview } from './preview-loss.ts';
 import { findingRelease } from './release.ts';
 import type { FoundFact, Scene } from './scene.ts';
 import { findingTrafficFacts } from './traffic.ts';
@@ -52,23 +44,20 @@ export class Facts {
   }
 
   /**
-   * Returns the facts of the verdict's first environment in the order of their kinds, and then those of its others.
+   * Returns the facts of the verdict's environment in the order of their kinds. Each of its others that needs attention
+   * gets one sentence, so that its problem stays visible. So do all others if the service does not run in that environment.
    * @param events the events of the service with the oldest first, if the caller has more of them than the memory holds
    */
   *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<FoundFact[]> {
-    const all: FoundFact[] = [];
-    for (const [at, each] of verdictsOf(verdict).entries()) {
-      // A service can have a hundred previews, and none of them explains its alarm.
-      if (verdict.needs_attention && isPreview(each.environment)) continue;
-      // The loss of a preview concerns only a question about that preview.
-      if (at > 0 && lacksInPreview(this.#records, service, each.environment)) continue;
-      const own = yield* this.#listingIn(yield* this.#preparing(service, each, events));
-      const where = each.environment ? `In ${each.environment}` : 'Without an environment';
-      const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);
-      if (isStated) own.unshift({ kind: 'environment', subject: service, text: `${where}, it is ${stateText(each)}.` });
-      all.push(...distinctFacts(own).map((fact) => ({ ...fact, environment: each.environment })));
-    }
-    return all;
+    const own = distinctFacts(yield* this.#listingIn(yield* this.#preparing(service, verdict, events)));
+    const marks = (verdict.others ?? []).flatMap((each): FoundFact | [] => {
+      const { environment, needs_attention } = each;
+      const text = `${environment ? `In ${environment}` : 'Without an environment'}, it is ${stateText(each)}.`;
+      return needs_attention || verdict.state === 'stopped'
+        ? { kind: 'environment', subject: service, environment, text }
+        : [];
+    });
+    return [...own.map((fact) => ({ ...fact, environment: verdict.environment })), ...marks];
   }
 
   /** Returns whether instances have left the environment of a verdict for another one, and nothing has replaced them. */

@@ -3,10 +3,10 @@ import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Roster } from '../../roster/roster.ts';
+import type { Covers } from '../subject.ts';
 import { maxNames } from '../verdict/call-texts.ts';
 import type { CallFindings } from '../verdict/calls.ts';
 import type { Records } from '../verdict/index.ts';
-import type { Covers } from '../verdict/scopes.ts';
 import type { Loss } from '../why/losses.ts';
 
 /** A service in the environment of one verdict. */

@@ -14,21 +14,21 @@ import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { lapseMs } from '../../roster/roster.ts';
+import { findingDependentsAmong } from '../dependents.ts';
 import { reachFor } from '../reach.ts';
-import { canHaveSurplusIds, groupIds } from '../verdict/surplus-ids.ts';
+import { covering, environmentOfVerdict } from '../subject.ts';
 import { copiesOf, reachedTallies, tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
-const maxGroupedIds = 2_000;
-
 export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
   const { catalog, service, verdict } = scene;
   const { state, region, unserved, drained = [] } = verdict;
   const overdue = drained.filter((each) => each.overdue).map(({ label }) => label);
-  const dependents = state === 'missing' ? [...(catalog.dependents.of(service) ?? [])].sort() : [];
+  const dependents =
+    state === 'missing' ? yield* findingDependentsAmong(catalog, service, covering(environmentOfVerdict(verdict))) : [];
   const texts = [
     overdue.length > 0 &&
       `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
@@ -36,7 +36,6 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
     region !== undefined && (yield* describingRegions(scene, region)),
     ...(yield* describingListed(scene)),
     ...(yield* describingSharedIds(scene)),
-    describeEarlierIds(scene),
   ];
   const facts = texts.flatMap((text): FoundFact[] =>
     text ? [{ kind: 'traffic', subject: service, ...phrase`${text}` }] : [],
@@ -84,16 +83,6 @@ function* describingListed({ listed, covers, clusterEvents = [] }: Scene): Slice
   return hasPresumed
     ? [...sentences, `Instances that were not observed since ${since} are presumed to be up.`]
     : sentences;
-}
-
-/** The counts have every id, as lookups do. A very large service is skipped, because grouping its ids would block the member. */
-function describeEarlierIds({ listed, covers, verdict: { serving } }: Scene): string | false {
-  if (!listed || listed.size > maxGroupedIds || !canHaveSurplusIds(listed)) return false;
-  const surplus = groupIds(listed);
-  const rows = [...listed.headers()].filter((row) => isServing(row) && covers(row.registration.metadata.environment));
-  const { size } = new Set(rows.map(({ registration: { id } }) => surplus.get(id) ?? id));
-  const processes = size === 1 ? 'one process' : `${size} processes`;
-  return size < rows.length && `The ${serving} serving ids seem to belong to only ${processes}.`;
 }
 
 /** Names the ids that a process at another address took from a serving instance. */

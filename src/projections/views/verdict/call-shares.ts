@@ -4,7 +4,10 @@ import { groupBy } from '../../../shared/base/groups.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { type CallFailure, callFailures, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { covering, sizeAmong } from '../subject.ts';
 import { counted, distinct, listOf } from '../why/sentences.ts';
 import type { CallRecords } from './call-past.ts';
 import { callerKeyOf, environmentOfCaller } from './calls.ts';
@@ -68,7 +71,9 @@ function nameReporters(catalog: ReadonlyCatalog, name: string, own: Reports): st
   const ids = distinct(own.map(({ caller }) => caller.id));
   const listed = ids.filter((id) => service?.headerOf(id));
   const environments = distinct(own.map((each) => environmentOfCaller(catalog, each) ?? ''));
-  const sizes = environments.map((environment) => (environment ? service?.sizeIn(environment) : service?.size) ?? 0);
+  const sizes = environments.map((environment) =>
+    sizeAmong(service, covering((environment || assumedEnvironment) as Environment)),
+  );
   // A process that has restarted under an id that is not listed must not count twice.
   const covered = listed.length || distinct(own.map(({ address }) => address)).length;
   if (covered >= sizes.reduce((sum, size) => sum + size)) return name;

@@ -4,8 +4,12 @@ import { append, groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type CallerShortage, isAlarming, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
+import { findingDependentsAmong } from '../dependents.ts';
+import type { Covers } from '../subject.ts';
+import { covering } from '../subject.ts';
 import { counted, distinct, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
 import {
@@ -19,6 +23,8 @@ import {
   sumOf,
 } from './call-shares.ts';
 import { beginningOf, type CallFinding, callerKeyOf, servingSubjectOf } from './calls.ts';
+import { onePerProcess } from './process-counts.ts';
+import { findEarlierIds } from './surplus-ids.ts';
 
 const maxSentences = 3;
 export const maxNames = 20;
@@ -63,8 +69,8 @@ export function* describingCalls(
   const sentences = [
     ...sentencesOnCalls(records, fails, nameCalled),
     sharedHostOf(catalog, findings, 'fails')?.text,
-    working.length > 0 && fails.length > 0 && `Calls to ${listOf(working)} work.`,
-    ...sentencesOnCalls(records, disputed, nameCalled, ', while those of other callers work'),
+    working.length > 0 && fails.length > 0 && `Calls to ${listOf(working)} are answered.`,
+    ...sentencesOnCalls(records, disputed, nameCalled, ', while those of other callers are answered'),
     ...sentencesOnCallers(catalog, cutOff, short),
   ];
   const past = new CallPast(records, service, incoming);
@@ -78,26 +84,18 @@ export function* describingCalls(
     const steadyMs = yield* past.findingSteadyMs(instance);
     if (steadyMs !== undefined) steady.push({ instance, since: formatTimestamp(Math.round(steadyMs)) });
   }
-  const { environment } = findings[0] ?? {};
-  const runsOnlyElsewhere = (name: string): boolean =>
-    environment !== undefined &&
-    [...(catalog.service(name)?.headers() ?? [])].every(
-      ({ registration }) => (registration.metadata.environment ?? environment) !== environment,
-    );
+  const failsAll =
+    serving > 0 && failing.size >= serving && sumOf(fails, 'failures') >= totalShare * sumOf(fails, 'calls');
+  const own = covering(findings[0]?.environment ?? assumedEnvironment);
   const isTotal =
-    serving > 0 &&
-    failing.size >= serving &&
-    sumOf(fails, 'failures') >= totalShare * sumOf(fails, 'calls') &&
-    catalog.dependents
-      .of(service)
-      ?.every((name) => name === service || callers.includes(name) || runsOnlyElsewhere(name));
+    failsAll && (yield* findingDependentsAmong(catalog, service, own)).every((name) => callers.includes(name));
   return {
     since: formatTimestamp(Math.round(sinceMs)),
     text: sentences.filter(Boolean).join(' '),
     calls: sumOf(all, 'calls') + unsent,
     failures: sumOf(all, 'failures') + unsent,
     instances,
-    instances_total: failing.size,
+    instances_total: onePerProcess([...failing], (id) => id, findEarlierIds(catalog.service(service))).length,
     callers: callers.slice(0, maxNames),
     unreached: distinct(cutOff.map(({ name }) => name)).slice(0, maxNames),
     ...(steady.length > 0 && { steady }),
@@ -173,16 +171,15 @@ export const labelsOf = (catalog: ReadonlyCatalog, all: Reports): readonly strin
 export function* findingPastCalls(
   { catalog, calls }: Omit<CallRecords, 'history'>,
   service: string,
-  asked: string | undefined,
+  covers: Covers,
 ): Sliced<{ at: string; text: string }[]> {
   const byRegistration = new Map<string, StoredCallReport[]>();
   for (const callReport of [...(calls?.callReports.about(service) ?? [])]) {
     if (slice.isOver()) yield;
     const { id, lease_id, failures, caller } = callReport;
-    const { environment = asked } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
+    const { environment } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
     const isAlarm = isAlarming(callReport, calls?.nowMs ?? 0) && servingSubjectOf(catalog, callReport);
-    if (failures > 0 && !isAlarm && (!asked || environment === asked))
-      append(byRegistration, `${id}/${lease_id}`, callReport);
+    if (failures > 0 && !isAlarm && covers(environment)) append(byRegistration, `${id}/${lease_id}`, callReport);
   }
   return [...byRegistration.values()]
     .map((all) => ({ all, latest: all.reduce((one, other) => (other.atMs > one.atMs ? other : one)) }))

@@ -8,7 +8,7 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
 import { hiddenIn, isWithin, type Placed, reachOf } from '../../../shared/model/selector/reach.ts';
-import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
+import { type EnvironmentVerdict, type Verdict, verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
@@ -19,8 +19,10 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import { isOfProduction } from '../../roster/claim-rules.ts';
+import { findingDependentsAmong } from '../dependents.ts';
 import { claimsFor, keepsClaim, placeOf, type ReachFacts, reachFor } from '../reach.ts';
 import { removalOf } from '../service-past.ts';
+import { covering, selectVerdict } from '../subject.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
@@ -31,17 +33,20 @@ import {
   type Environments,
   findingLostDependents,
   findingNeeds,
-  findLastLoss,
   isOutsideProduction,
   keyOfNeeds,
 } from './needs.ts';
+import { onePerProcess } from './process-counts.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { findingShortage, grouping, type Shortage } from './shortage.ts';
 import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
+import { findEarlierIds } from './surplus-ids.ts';
 import { copiesOf, emptyTally, reachedTallies, sharedWith, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface VerdictContext extends Pick<ReachFacts, 'rosters' | 'sharing'> {
+  /** The environment that the report is about. Without it, the report covers all outside the previews. */
+  readonly environment?: Environment | undefined;
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
   readonly calls?: CallEvidence | undefined;
@@ -68,8 +73,8 @@ interface Subject {
 
 const worstFirst = Object.keys(verdictStates);
 
-/** Returns the given descriptions of services, each with its verdict. */
-export function* addingVerdicts<T extends { readonly name: string }>(
+/** Returns the given summaries of services, each with its verdict. An environment limits their dependents too. */
+export function* addingVerdicts<T extends { readonly name: string; readonly dependents: number }>(
   records: Records,
   services: readonly T[],
   environment?: string,
@@ -77,7 +82,12 @@ export function* addingVerdicts<T extends { readonly name: string }>(
   const verdicts = new Verdicts(records);
   const judged: (T & { readonly verdict: Verdict })[] = [];
   for (const service of services) {
-    judged.push({ ...service, verdict: verdictIn(yield* verdicts.judging(service.name), environment) });
+    const whole = yield* verdicts.judging(service.name);
+    if (environment) {
+      const own = environment as Environment;
+      const { length } = yield* findingDependentsAmong(records.catalog, service.name, covering(own));
+      judged.push({ ...service, dependents: length, verdict: selectVerdict(whole, own) });
+    } else judged.push({ ...service, verdict: whole });
     if (slice.isOver()) yield;
   }
   return judged;
@@ -187,7 +197,7 @@ export class Verdicts {
     const { service, listed, tallies, needs, findings } = subject;
     const { history, rosters, nowMs } = this.#records;
     const tally = tallies.get(key) ?? emptyTally();
-    const { serving } = tally;
+    const serving = tally.serving - tally.repeats;
     const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
     const shortage = yield* findingShortage(roster, tally, covers, nowMs, listed);
     const { minUp: declared, counting, hasLeader } = sharedBy(tallies, key);
@@ -199,7 +209,7 @@ export class Verdicts {
       (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, history.ofService(service), nowMs) : null);
     const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
     const reported = findings?.filter(({ environment }) => covers(environment));
-    const failing_calls = reported && (yield* describingCalls(this.#records, service, reported, serving));
+    const failing_calls = reported && (yield* describingCalls(this.#records, service, reported, tally.serving));
     const evidence: Evidence = {
       tally,
       shortage,
@@ -216,7 +226,9 @@ export class Verdicts {
     const needsAttention = verdictStates[state].needsAttention && !isPreview(key);
     // Production shares its roster with the instances that name no environment, and `expect` counts them all.
     const canEnd =
-      needsAttention && roster?.serving === serving && !verdictStates[stateOf(settled(evidence)).state].needsAttention;
+      needsAttention &&
+      roster?.serving === tally.serving &&
+      !verdictStates[stateOf(settled(evidence)).state].needsAttention;
     const hasVanished =
       isEmpty && roster?.isLongRunning && shortage.vacancies.some(({ kind, of }) => kind !== 'awaited' || !of.drain);
     return {
@@ -265,7 +277,7 @@ export class Verdicts {
     const failure = failureOf(listed, shortage, this.#records);
     const version = newcomer && statedVersion(newcomer.version);
     return {
-      failed: failures.length + spare.length,
+      failed: onePerProcess([...failures.map(({ of }) => of.id), ...spare], (id) => id, findEarlierIds(listed)).length,
       ...(starting > 0 && { starting }),
       ...(version && { starting_version: version }),
       ...(usual > serving && { served_before: usual }),
@@ -277,15 +289,14 @@ export class Verdicts {
 
   /** Returns the environments that need the service. It skips the search if the answer cannot change a verdict. */
   *#findingNeeds(service: string, listed: ListedService | undefined, tallies: Tallies): Sliced<Environments> {
-    const { catalog, rosters } = this.#records;
+    const { catalog } = this.#records;
     const isEnding = [...tallies].some(
       ([key, { serving, terminating }]) => serving === 0 && terminating > 0 && !isPreview(key),
     );
     if (listed && !isEnding && !isOutsideProduction(listed)) return new Set();
     const needs = yield* findingNeeds(catalog, service);
-    for (const dependent of listed ? [] : ((yield* this.findingLostDependents()).get(service) ?? [])) {
-      const last = findLastLoss(rosters.of(dependent));
-      if (last) needs.add(last.environment);
+    for (const { environment } of (yield* this.findingLostDependents()).get(service) ?? []) {
+      needs.add(environment);
       if (slice.isOver()) yield;
     }
     return needs;
@@ -321,16 +332,14 @@ export class Verdicts {
 }
 
 /**
- * A caller that is not listed can name any environment. Its findings go to a verdict that exists anyway, because a further
- * verdict could change whether dependents are ready. The findings of a preview stay in that preview.
+ * A caller that is not listed can name any environment. Its findings add no verdict to a service that has one, because a
+ * further verdict could change whether dependents are ready. A caller that names none counts for a verdict that exists.
  */
 function placed(findings: Subject['findings'], present: Environments): Subject['findings'] {
   if (!findings) return undefined;
   if (present.size === 0) for (const { environment } of findings) if (!isPreview(environment)) present.add(environment);
   const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];
-  return findings.map((each) =>
-    present.has(each.environment) || isPreview(each.environment) ? each : { ...each, environment },
-  );
+  return findings.map((each) => (each.environment || present.has(undefined) ? each : { ...each, environment }));
 }
 
 /** Returns whether the service runs where the callers without an environment go if production does not claim it. */
@@ -338,8 +347,9 @@ function hasRival(present: Environments): boolean {
   return present.has('staging') || present.has('development');
 }
 
-/** Production comes first if it needs attention, and then the worst state. The previews come last. */
+/** Production comes first if it needs attention, and then the worst state, with production first among equals. The previews come last. */
 function rankOf({ state, needs_attention, environment }: EnvironmentVerdict): number {
   if (isPreview(environment)) return worstFirst.length + worstFirst.indexOf(state);
-  return needs_attention && environment === 'production' ? -1 : worstFirst.indexOf(state);
+  if (needs_attention && environment === 'production') return -1;
+  return worstFirst.indexOf(state) - (environment === 'production' ? 0.5 : 0);
 }

@@ -1,14 +1,15 @@
 /** Finds the environments in which other services need a service. */
 
+import { append } from '../../../shared/base/groups.ts';
 import { atMost } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import type { InstanceObservation } from '../../roster/observations.ts';
-import { isLost, type Roster } from '../../roster/roster.ts';
+import { isLost } from '../../roster/roster.ts';
 import { removalOf } from '../service-past.ts';
+import { covering, environmentsOf, listedAmong } from '../subject.ts';
 import type { Records } from './index.ts';
 
 /** `undefined` stands for the instances without an environment. */
@@ -99,19 +100,19 @@ function* addingNeedsOf(dependent: ListedService, name: string, needs: Environme
   }
 }
 
-function environmentsOf(service: ListedService): readonly (Environment | undefined)[] {
-  const named = service.environments;
-  const withoutOne = service.size - named.reduce((sum, each) => sum + service.sizeIn(each), 0);
-  return withoutOne > 0 ? [...named, undefined] : named;
-}
-
 /** Returns whether all instances name an environment, and none names production. */
 export function isOutsideProduction(service: ListedService): boolean {
   return environmentsOf(service).every((each) => each !== undefined && each !== 'production');
 }
 
-/** Maps a service name to the services that depended on it until their own last instance crashed or expired. */
-export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
+/** A service whose last instance in an environment has crashed or expired. */
+interface LostDependent {
+  readonly dependent: string;
+  readonly environment: Environment | undefined;
+}
+
+/** Maps a service name to the services that depended on it until they were lost. */
+export type LostDependents = ReadonlyMap<string, readonly LostDependent[]>;
 
 /**
  * Finds the dependencies of services whose last instance has crashed or expired. A service often fails because a
@@ -119,23 +120,19 @@ export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
  * list to point to the service that failed first.
  */
 export function* findingLostDependents({ catalog, rosters, history }: Records): Sliced<LostDependents> {
-  const lost = new Map<string, Set<string>>();
+  const lost = new Map<string, LostDependent[]>();
   for (const dependent of rosters.notableServices()) {
     if (slice.isOver()) yield;
-    if (beyondPreviews(catalog.service(dependent))) continue;
-    const last = findLastLoss(rosters.of(dependent));
-    if (!last) continue;
-    const names =
-      last.dependencies?.split(' ') ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
-    for (const name of names ?? []) {
-      if (slice.isOver()) yield;
-      if (name !== dependent) lost.set(name, (lost.get(name) ?? new Set<string>()).add(dependent));
+    for (const { last, environment } of rosters.of(dependent)) {
+      if (!last || !isLost(last) || listedAmong(catalog.service(dependent), covering(environment))) continue;
+      const names =
+        last.dependencies?.split(' ') ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
+      const entry = { dependent, environment: last.environment };
+      for (const name of names ?? []) {
+        if (slice.isOver()) yield;
+        if (name !== dependent) append(lost, name, entry);
+      }
     }
   }
   return lost;
-}
-
-/** Returns the last instance of a service if it has crashed or expired. */
-export function findLastLoss(rosters: readonly Roster[]): InstanceObservation | undefined {
-  return rosters.find(({ last }) => last && isLost(last))?.last;
 }

@@ -11,8 +11,9 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
 import { togetherMs } from '../../roster/serving-sites.ts';
-import type { Covers } from './scopes.ts';
-import { canHaveSurplusIds, groupIds } from './surplus-ids.ts';
+import type { Covers } from '../subject.ts';
+import type { SurplusIds } from './surplus-ids.ts';
+import { canHaveSurplusIds, findEarlierIds, groupIds } from './surplus-ids.ts';
 
 /** The part of a service that one verdict covers. */
 interface Covered {
@@ -25,11 +26,16 @@ interface Covered {
 
 /** Returns how many processes serve and usually serve, or `undefined` if the numbers of ids give the same alarm. */
 export function* countingProcesses(covered: Covered): Sliced<Pick<Roster, 'serving' | 'usual'> | undefined> {
-  const { listed, roster, vacancies, nowMs } = covered;
+  const { listed, vacancies } = covered;
   if (!vacancies.some(({ kind }) => kind === 'awaited') || !canHaveSurplusIds(listed)) return undefined;
   if (yield* findingEnoughSites(covered)) return undefined;
   const surplusIds = groupIds(listed);
-  if (surplusIds.size === 0) return undefined;
+  return surplusIds.size > 0 ? yield* countingWith(covered, surplusIds) : undefined;
+}
+
+/** Returns how many processes serve and usually serve. */
+export function* countingWith(covered: Covered, surplusIds: SurplusIds): Sliced<Pick<Roster, 'serving' | 'usual'>> {
+  const { listed, roster, vacancies, nowMs } = covered;
 
   const vacantSites = new Set(vacancies.filter(({ of }) => !isGone(of)).map(({ of }) => of.site));
   // A process that has deregistered its latest id still has the vacancy of an earlier one.
@@ -102,4 +108,26 @@ function hasLeftNoVacancy({ roster, covers }: Covered, { registration, maintenan
 
 function servesIn({ covers }: Covered, row: Row): boolean {
   return standingOf(row).serves && covers(row.registration.metadata.environment);
+}
+
+/** Returns the ids whose process serves under a later id. Whatever has become of such an id, no process lacks. */
+export function findSupersededIds(listed: ListedService | undefined): ReadonlySet<string> {
+  const superseded = new Set<string>();
+  for (const [id, standIn] of findEarlierIds(listed)) {
+    const [row, later] = [listed?.headerOf(id), listed?.headerOf(standIn)];
+    if (row && later && standingOf(later).serves && later.registeredAtMs > row.registeredAtMs) superseded.add(id);
+  }
+  return superseded;
+}
+
+/** Keeps the last item of each process. */
+export function onePerProcess<Item>(
+  items: readonly Item[],
+  idOf: (item: Item) => string,
+  earlier: SurplusIds,
+): readonly Item[] {
+  if (earlier.size === 0) return items;
+  const processOf = (item: Item): string => earlier.get(idOf(item)) ?? idOf(item);
+  const last = new Map(items.map((item) => [processOf(item), item]));
+  return items.filter((item) => last.get(processOf(item)) === item);
 }

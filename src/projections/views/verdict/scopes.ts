@@ -6,12 +6,10 @@ import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { isPreview, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import type { Covers } from '../subject.ts';
 import { type Environments, inReportOrder } from './needs.ts';
 import type { Tallies, Tally } from './tally.ts';
 import { tallying } from './tally.ts';
-
-/** Whether an instance, a failure or a need in an environment belongs to a verdict. */
-export type Covers = (environment: Environment | undefined) => boolean;
 
 export interface Scope {
   /** The key of the tally. */
@@ -52,7 +50,7 @@ function divided(present: Environments, tallies: Tallies): readonly Scope[] {
     isSplit || isAlone ? {} : { environment: assumedEnvironment, environment_assumed: true };
   return keys
     .filter((key) => keyOf(key) === key)
-    .sort((one, other) => Number(!isSplit && other === shared) - Number(!isSplit && one === shared))
+
     .map((key) => ({ key, covers: (each) => keyOf(each) === key, fields: key ? { environment: key } : withoutName }));
 }
 

@@ -18,12 +18,20 @@ import {
   type RosterEntry,
   type Vacancy,
 } from '../../roster/roster.ts';
-import { countingProcesses, findingHiddenFailures } from './process-counts.ts';
-import type { Covers } from './scopes.ts';
+import type { Covers } from '../subject.ts';
+import {
+  countingProcesses,
+  countingWith,
+  findingHiddenFailures,
+  findSupersededIds,
+  onePerProcess,
+} from './process-counts.ts';
+import { findEarlierIds } from './surplus-ids.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
 export interface Shortage {
+  /** The number of processes that usually serve. */
   readonly usual: number;
   readonly vacancies: readonly Vacancy[];
   /** The vacancies that make the service partly down, or down. */
@@ -61,9 +69,10 @@ export function* findingShortage(
   nowMs: number,
   listed?: ListedService,
 ): Sliced<Shortage> {
-  if (!roster || roster.isAtRest)
-    return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
-  const isCovered = ({ of }: RosterEntry): boolean => covers(of.environment);
+  const superseded = findSupersededIds(listed);
+  const unhealthy = superseded.size > 0 ? tally.unhealthy.filter((id) => !superseded.has(id)) : tally.unhealthy;
+  if (!roster || roster.isAtRest) return unhealthy.length > 0 ? { ...noShortage, spare: unhealthy } : noShortage;
+  const isCovered = ({ of }: RosterEntry): boolean => covers(of.environment) && !superseded.has(of.id);
   const vacancies = yield* filtering(roster.vacancies.all(), isCovered);
   const starters = roster.starters.all().filter(isCovered);
   const failures = vacancies.filter(({ kind }) => kind === 'failure');
@@ -76,14 +85,16 @@ export function* findingShortage(
   const raisesAlarm = (vacancy: Vacancy): boolean => isAlarming(vacancy, processes ?? counts);
   const hasTime = (starter: RosterEntry | undefined): boolean => !!starter && nowMs < starter.of.atMs + graceMs;
   const isSpare = (id: string): boolean => !roster.vacancies.get(id) && !hasTime(roster.starters.get(id));
-  const spare = yield* filtering(tally.unhealthy, isSpare);
+  const spare = yield* filtering(unhealthy, isSpare);
   const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
   const hidden = covered && failures.length === 0 ? yield* findingHiddenFailures(covered, spare) : [];
   const additional =
     listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : hidden;
+  const [lacking, earlier] = [[...additional, ...vacancies], findEarlierIds(listed)];
+  const shown = covered && earlier.size > 0 && (yield* countingWith({ ...covered, vacancies: lacking }, earlier));
   return {
-    usual: counts.usual + additional.length,
-    vacancies: [...additional, ...vacancies],
+    usual: shown ? shown.usual : counts.usual + additional.length,
+    vacancies: onePerProcess(lacking, ({ of }) => of.id, earlier),
     alarming: hidden.concat(failures.length === vacancies.length ? failures : yield* filtering(vacancies, raisesAlarm)),
     failures,
     spare,
@@ -136,7 +147,7 @@ export function* grouping(vacancies: readonly Vacancy[]): Sliced<readonly Vacanc
   });
 }
 
-/** What the overview shows of the rosters of a service, in all its environments together. */
+/** What the overview shows of some rosters of a service. */
 export interface RecentFailures {
   /** The vacancies that raise an alarm, and whose instances are no longer listed. */
   readonly expired: readonly Vacancy[];

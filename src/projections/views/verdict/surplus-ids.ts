@@ -18,6 +18,15 @@ export function findSurplusIds(service: ListedService | undefined): SurplusIds {
   return service?.declaresMinimum && canHaveSurplusIds(service) ? groupIds(service) : none;
 }
 
+/** Grouping the ids of a larger service after each of its changes would block the member, so its reports count ids. */
+export const maxGroupedIds = 2_000;
+
+/** Returns the ids that no report counts, because another id stands for the same process. */
+export function findEarlierIds(service: ListedService | undefined): SurplusIds {
+  const isGrouped = service && service.size > 1 && service.size <= maxGroupedIds && canHaveSurplusIds(service);
+  return isGrouped ? groupIds(service) : none;
+}
+
 export function canHaveSurplusIds(service: ListedService): boolean {
   for (const { permanent } of service.profiles()) if (permanent) return true;
   return false;
@@ -32,9 +41,12 @@ export function groupIds(service: ListedService): SurplusIds {
   for (const row of service.headers()) append(byEnvironment, environmentOf(row), row);
   const ids = new Map<string, string>();
   for (const process of [...byEnvironment.values()].flatMap((rows) => findRepeatedProcesses(rows))) {
-    const counted = process.find((row) => standingOf(row).countsTowardsMinimum) ?? (process[0] as Row);
+    const counted =
+      process.find((row) => standingOf(row).countsTowardsMinimum) ??
+      process.find((row) => standingOf(row).serves) ??
+      (process[0] as Row);
     for (const row of process) if (row !== counted) ids.set(row.registration.id, counted.registration.id);
   }
-  cache.set(service, { revision, size, ids });
+  cache.set(service, { revision, size, ids: ids.size > 0 ? ids : none });
   return ids;
 }

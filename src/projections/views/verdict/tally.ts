@@ -1,5 +1,6 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
+import { atMost } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { TopN } from '../../../shared/base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
@@ -18,14 +19,18 @@ import type { ListedService } from '../../../state/registry/catalog/listed-servi
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
 import { placeOf, type Sharing } from '../reach.ts';
+import type { Covers } from '../subject.ts';
+import { environmentsOf } from '../subject.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 import type { Records } from './index.ts';
 import { isRowNotChecked } from './not-checked.ts';
-import { findSurplusIds, type SurplusIds } from './surplus-ids.ts';
+import { findEarlierIds, findSurplusIds, type SurplusIds } from './surplus-ids.ts';
 
 export interface Tally {
   serving: number;
-  /** The serving instances that have neither heartbeats nor a check of their own. */
+  /** How many of the serving ids belong to a process for which another id stands. */
+  repeats: number;
+  /** The serving processes that have neither heartbeats nor a check of their own. */
   notChecked: number;
   /** The instances that are up, and drain. */
   draining: number;
@@ -64,11 +69,13 @@ const minCachedSize = 8;
 /** Each change of a service raises its revision, except for a removal, which lowers its size. */
 const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
 
+const maxPlainLooks = 1_000;
 const noTallies: Tallies = new Map();
 
 export function emptyTally(): Tally {
   return {
     serving: 0,
+    repeats: 0,
     notChecked: 0,
     draining: 0,
     unknown: 0,
@@ -89,16 +96,20 @@ export function emptyTally(): Tally {
 }
 
 /**
- * Returns whether the listed instances certainly give no reason for attention. It reads only one instance, so the
- * overview can ask this about every service.
+ * Returns whether the listed instances certainly give no reason for attention. It reads only as far as the first
+ * instance of each environment.
  */
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
   if (service.hasCandidates || service.draining > 0) return false;
   if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
-  const [first] = service.environments;
-  if (counts.up < size || (first && service.sizeIn(first) < size)) return false;
-  for (const instance of service.headers()) return isReturnedEverywhere(instance, size);
+  if (counts.up < size) return false;
+  const unseen = new Set(environmentsOf(service));
+  for (const instance of atMost(service.headers(), maxPlainLooks)) {
+    if (unseen.delete(instance.registration.metadata.environment) && !isReturnedEverywhere(instance, size))
+      return false;
+    if (unseen.size === 0) return true;
+  }
   return false;
 }
 
@@ -120,7 +131,7 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
   if (known) return known;
   const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
-  const surplus = findSurplusIds(service);
+  const [surplus, earlier] = [findSurplusIds(service), findEarlierIds(service)];
   const tightest = yield* findingTightest(service, surplus);
   for (const instance of service.headers()) {
     const { environment } = instance.registration.metadata;
@@ -135,7 +146,7 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
     if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
       plain.add(tally);
       if (standingOf(instance).serves) tally.serving++;
-    } else count(instance, tally, tightest, surplus);
+    } else count(instance, tally, tightest, surplus, earlier);
     if (slice.isOver()) yield;
   }
   for (const [environment, tally] of tallies) {
@@ -204,7 +215,7 @@ function countShared(instance: Row, tally: Tally): void {
   if (standingOf(instance).serves) tally.sharedServing++;
 }
 
-function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds): void {
+function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds, earlier: SurplusIds): void {
   const only = tightest?.get(environmentOf(instance));
   if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally, surplus);
   const { registration, maintenance } = instance;
@@ -217,7 +228,8 @@ function count(instance: Row, tally: Tally, tightest: Tightest, surplus: Surplus
   // The status of the cluster reports the members that drain or have restarted.
   if (serves || (name === membersService && !hasFailed)) {
     tally.serving++;
-    if (isRowNotChecked(registration)) tally.notChecked++;
+    if (earlier.has(id)) tally.repeats++;
+    else if (isRowNotChecked(registration)) tally.notChecked++;
     return;
   }
   if (maintenance?.draining) {
@@ -240,4 +252,9 @@ export function* copiesOf({ copies }: Pick<Records, 'copies'>, service: string):
     const copied = catalog.service(service);
     if (copied) yield [region, copied];
   }
+}
+
+/** Returns the number of the covered ids that serve, which is what the events of the history count. */
+export function* countingServingIds(service: ListedService | undefined, covers: Covers): Sliced<number> {
+  return [...(yield* tallying(service))].reduce((sum, [each, { serving }]) => sum + (covers(each) ? serving : 0), 0);
 }

@@ -8,11 +8,11 @@ import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
+import type { Covers } from '../subject.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import { maxNames } from '../verdict/call-texts.ts';
 import type { CallFindings } from '../verdict/calls.ts';
 import { allReportsIn } from '../verdict/calls.ts';
-import type { Covers } from '../verdict/scopes.ts';
 
 const isSame = (one: Environment = assumedEnvironment, other: Environment = assumedEnvironment) => one === other;
 

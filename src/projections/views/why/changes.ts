@@ -11,6 +11,7 @@ import type { Instance, RegistryEvent } from '../../../shared/replicated/machine
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
@@ -78,7 +79,9 @@ function describeChange(event: RegistryEvent, replaced: Instance, removal?: Regi
   }
   if (replaced.leaseId === instance.leaseId)
     return describeState(instance, replaced) ?? describeUpdate(event, replaced);
-  return { kind: 'restart', words: showsRestart(instance, replaced, removal) ? 'restarted' : 'registered again' };
+  const verb = showsRestart(instance, replaced, removal) ? 'restarted' : 'registered again';
+  const fields = listChangedFields(instance, replaced);
+  return { kind: 'restart', words: fields.length > 0 ? `${verb}, and changed ${listOf(fields)}` : verb };
 }
 
 /** A process that was only cut off registers again too. A host agent does so after a move from Consul or a change of its files. */
@@ -125,10 +128,28 @@ function describeState(instance: Instance, previous: Instance): Description | un
 
 function describeUpdate({ type, instance }: RegistryEvent, previous: Instance): Description | undefined {
   if (type !== 'updated') return undefined;
-  const fields: string[] = (['interfaces', 'metadata', 'checks', 'ttl'] as const).filter(
-    (field) => JSON.stringify(instance.registration[field]) !== JSON.stringify(previous.registration[field]),
-  );
+  const fields = listChangedFields(instance, previous);
   const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
   if (weight !== previousWeight) fields.push('weight');
   return fields.length > 0 ? { kind: 'update', words: `changed ${listOf(fields)}` } : undefined;
+}
+
+/** Names what differs between two registrations of a process. Their ids may differ, and so may the ids of their checks. */
+function listChangedFields({ registration }: Instance, { registration: before }: Instance): string[] {
+  const comparable = ({ interfaces, metadata, checks, ttl }: Registration) => ({
+    interfaces,
+    metadata,
+    checks: checks?.map(({ id: _, ...check }) => check),
+    ttl,
+  });
+  const [now, earlier] = [comparable(registration), comparable(before)];
+  return listDifferingKeys(now, earlier).map((field) => {
+    const keys = field === 'metadata' ? listDifferingKeys(now.metadata, earlier.metadata) : [];
+    return keys.length > 0 ? `metadata (${shortLine(listOf(keys), 200)})` : field;
+  });
+}
+
+function listDifferingKeys<Fields extends object>(one: Fields, other: Fields): string[] {
+  const keys = Object.keys({ ...one, ...other }) as (keyof Fields & string)[];
+  return keys.filter((key) => JSON.stringify(one[key]) !== JSON.stringify(other[key]));
 }

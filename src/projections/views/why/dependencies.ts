@@ -4,12 +4,11 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
-import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { FailingLink } from '../facts/calls.ts';
-import { reaches } from '../reach.ts';
+import { reaches, reachFor } from '../reach.ts';
+import type { Covers } from '../subject.ts';
+import { countsAmong } from '../subject.ts';
 import { copiesOf } from '../verdict/tally.ts';
 import type { CallTrail } from './call-trail.ts';
 import { type Inquiry, investigate, noticeMs, type Sources } from './investigation.ts';
@@ -112,10 +111,14 @@ export class DependencySearch {
   /** Returns the dependency of one level that failed first, and the paths of the next level. */
   async #searchLevel(trouble: Trouble, inquiry: Omit<Inquiry, 'service'>, level: Path[], examined: Set<string>) {
     const { catalog, reader } = this.#sources;
+    const isReached = (name: string): Covers => {
+      const reach = reachFor(this.#sources, name, inquiry.environment);
+      return (environment) => reach.includes(environment ?? 'unlabelled');
+    };
     // Failing calls come first, because they were seen, and then the dependencies that are down now. If one of them
     // explains the trouble, those of a later rank need not be read.
     const rankOf = ({ service, link }: Path) =>
-      link ? 0 : countUp(catalog.service(service), inquiry.environment) ? 2 : 1;
+      link ? 0 : countsAmong(catalog.service(service), isReached(service)).up ? 2 : 1;
     const next: Path[] = [];
     let first: (FailedDependency & { readonly rank: number }) | undefined;
     for (const path of level.toSorted((one, other) => rankOf(one) - rankOf(other))) {
@@ -168,13 +171,6 @@ export function troubleOfOutage({ loss }: Outage): Trouble | undefined {
 function isBetterCause(one: FailedDependency, other: FailedDependency): boolean {
   if (one.outage) return !other.outage || cameFirst(one.outage.loss, other.outage.loss);
   return !other.outage && one.link.sinceMs < other.link.sinceMs;
-}
-
-/** The instances of a preview count only for a caller in that preview. */
-function countUp(service: ListedService | undefined, caller: Environment | undefined): number {
-  if (!service) return 0;
-  const isInPreview = caller !== undefined && isPreview(caller) && service.sizeIn(caller) > 0;
-  return (isInPreview ? service.countsIn(caller) : service.countsOutsidePreviews).up;
 }
 
 export function dependenciesOf(instance: InstanceHeader | undefined): readonly string[] {

@@ -13,7 +13,7 @@ import { currentMs, isRepeated } from '../../../shared/model/causes/call-reports
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
-import { namedEnvironmentOf, verdictIn } from '../../../shared/model/verdict.ts';
+import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
@@ -28,11 +28,13 @@ import { beginningsOf } from '../facts/changes.ts';
 import { Facts, toServiceFact } from '../facts/index.ts';
 import { findingPreviewLoss, lacksInPreview } from '../facts/preview-loss.ts';
 import type { FoundFact } from '../facts/scene.ts';
-import { worstNodeProblems } from '../nodes.ts';
+import { listingNodeProblems, worstNodeProblems } from '../nodes.ts';
 import type { Sharing } from '../reach.ts';
+import { environmentOfVerdict, selectVerdict } from '../subject.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
+import { rosterIn } from '../verdict/shortage.ts';
 import { CallTrail } from './call-trail.ts';
 import { ownCauseOf, type RegistryFacts } from './causes.ts';
 import { makeChangeTable, sortByTime, type TableQuery } from './change-table.ts';
@@ -45,9 +47,10 @@ import { findBootedNode, type Inquiry, type Investigation, investigate, type Sou
 import { findLeaders } from './leaders.ts';
 import { earliestMsOf, environmentOf, isCrash, latestMsOf, nameOf } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
-import { summaryOfNodes } from './node-cause.ts';
+import { explainingNode, summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
+import { countProcessesAt } from './past-rosters.ts';
 import { type Account, answerPresent, type Draft, focusing, type Present, toStatements } from './present.ts';
 import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
@@ -63,7 +66,7 @@ import {
   type Story,
 } from './summary.ts';
 import { findingDependents, findSurroundings } from './surroundings.ts';
-import { shortlyMs } from './timeline.ts';
+import { shortlyMs, type Timeline } from './timeline.ts';
 
 /** How much may be read from the archive about the service itself. `ReadBudget` explains the unit. */
 const budgetOfService = 120;
@@ -109,6 +112,8 @@ export function explain(
 
 async function explainNow(sources: Sources, query: WhyQuery): Promise<Draft> {
   const [{ reader, nowMs }, { service }] = [sources, query];
+  const ofNode = await reader.run(explainingNode(sources, service));
+  if (ofNode) return { statements: toStatements('history', [ofNode]), facts: [], affected: [] };
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
   const { startMs } = reader.start;
   if (atMs !== undefined && atMs < startMs - 1_000) {
@@ -141,18 +146,19 @@ async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft
   const { catalog, rosters, reader } = sources;
   const { service, nowMs, environment } = inquiry;
   const verdicts = new Verdicts(sources);
-  const source = new Facts(sources, verdicts);
-  const verdict = verdictIn(await reader.run(verdicts.judging(service)), environment);
+  const verdict = selectVerdict(await reader.run(verdicts.judging(service)), environment);
+  const source = new Facts({ ...sources, environment: environmentOfVerdict(verdict) }, verdicts);
   if (standsForNodes(service) && !nodesIn(catalog)[Symbol.iterator]().next().done) {
-    const summary = summaryOfNodes(worstNodeProblems(await reader.run(source.hosts.listingNodeProblems())));
+    const summary = summaryOfNodes(worstNodeProblems(await reader.run(listingNodeProblems(sources))));
     return { statements: toStatements('history', [summary]), verdict, facts: [], affected: [] };
   }
   const focused = { ...(await reader.run(focusing(catalog, verdict, inquiry))), rosters: rosters.of(service) };
   const investigation = await investigate(sources, focused);
   const facts = distinctFacts(await reader.run(source.listing(service, verdict, investigation.past.events)));
-  const { outage, hasLater } = investigation;
+  const { outage, hasLater, timeline } = investigation;
+  const selected = { ...inquiry, environment: investigation.environment };
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
-  const loops = verdict.state === 'flapping' ? focused.rosters.flatMap(({ failureSeries }) => failureSeries) : [];
+  const loops = (verdict.state === 'flapping' && rosterIn(focused.rosters, verdict)?.failureSeries) || [];
   const isOfLoop = loops.some((series) => isFlapping(series) && series.sinceMs <= (outage?.end?.atMs ?? nowMs));
   // A problem of the present is not explained by an outage that is over, unless that outage is part of a crash loop.
   const isRelevant = lasts || hasLater || !verdict.needs_attention || isOfLoop;
@@ -160,17 +166,17 @@ async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft
   const ofOutage: Account =
     outage && isRelevant
       ? await explainOutage(sources, inquiry, investigation, outage, facts, lasts || isOfLoop ? trail : undefined)
-      : await reader.run(explainingNoOutage(sources, focused, investigation, verdict));
+      : await reader.run(explainingNoOutage(sources, inquiry, investigation, verdict));
   const guesses = lasts ? undefined : await findCausesOfCalls(sources, trail, investigation.past, verdict, facts);
   const account = guesses ? addGuesses(ofOutage, guesses, sources) : ofOutage;
-  const pastCalls = await reader.run(findingPastCalls(sources, service, environment));
+  const pastCalls = await reader.run(findingPastCalls(sources, service, timeline.covers));
   const present = { ...sources, verdict, facts, inquiry, investigation, lasts, hasPastCalls: pastCalls.length > 0 };
   const current = locateCurrentProblem(present, lasts || isOfLoop ? outage : undefined);
-  const ended = current ? undefined : locateFailedCalls(sources.calls, inquiry, outage);
+  const ended = current ? undefined : locateFailedCalls(sources.calls, inquiry, timeline, outage);
   // The table of an earlier outage does not show the calls that have failed since.
   const later = pastCalls.findLast(({ at }) => !current && outage?.end && Date.parse(at) > outage.end.atMs);
   const onCalls = ended?.sentence ?? (later && phrase`At ${timeOf(Date.parse(later.at))}, ${later}`);
-  return complete(sources, inquiry, investigation.past, current ?? ended ?? locateOutage(outage), {
+  return complete(sources, selected, investigation.past, current ?? ended ?? locateOutage(outage), {
     ...answerPresent(present, { ...account, history: [...account.history, onCalls] }),
     facts: [...account.facts, ...pastCalls.map(({ at, text }): Fact => ({ kind: 'effect', service, at, text }))],
     verdict,
@@ -186,10 +192,15 @@ function locateOutage(outage: Outage | undefined): Problem | undefined {
 }
 
 /** Finds the alarm of failing calls at the time of the question, or else the latest one, unless the outage covers it. */
-function locateFailedCalls(calls: CallEvidence | undefined, { service, environment, atMs }: Inquiry, outage?: Outage) {
+function locateFailedCalls(
+  calls: CallEvidence | undefined,
+  { service, atMs }: Inquiry,
+  { covers }: Timeline,
+  outage?: Outage,
+) {
   const outageEndMs = locateOutage(outage)?.untilMs ?? 0;
   const period = calls?.callReports.periodsOf(service, 'service').findLast((each) => {
-    const isAsked = environment ? (each.calledIn || assumedEnvironment) === environment : !isPreview(each.calledIn);
+    const isAsked = covers((each.calledIn || undefined) as Environment | undefined);
     const isInTime = atMs === undefined || (each.sinceMs - currentMs <= atMs && atMs <= each.atMs + currentMs);
     return isAsked && isInTime && isRepeated(each) && each.sinceMs > outageEndMs;
   });
@@ -245,7 +256,11 @@ async function addPreviewLoss(sources: Sources, inquiry: Inquiry, ofBase: Draft)
   const rest = ofBase.statements.filter(({ kind }) => verdict.environment !== environment || kind === 'verdict');
   const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...rest];
   const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };
-  return { ...(await addChanges(sources, past, locateOutage(outage), draft)), ...(leaders && { leaders }) };
+  return {
+    ...(await addChanges(sources, past, locateOutage(outage), draft)),
+    environment,
+    ...(leaders && { leaders }),
+  };
 }
 
 /** The guesses are about failing calls, and the account can be about an earlier outage. */
@@ -258,18 +273,18 @@ function addGuesses(account: Account, guesses: Guesses, registry: RegistryFacts)
 async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
   const { catalog, reader } = sources;
   const investigation = await investigate(sources, inquiry);
-  const { outage, timeline, past } = investigation;
+  const { outage, timeline, past, environment } = investigation;
   const account = outage
     ? await explainOutage(sources, inquiry, investigation, outage)
     : await reader.run(explainingNoOutage(sources, inquiry, investigation));
   const { period, history, guesses = [], ...found } = account;
-  const { serving, usual } = timeline.census;
+  const { serving, usual } = countProcessesAt(past, inquiry.revision, timeline);
   const count = `${usual > serving ? `${serving} of ` : ''}${counted(Math.max(usual, serving), 'instance')}`;
   // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
   const calls = sources.calls && { ...sources.calls, nowMs: Number.POSITIVE_INFINITY };
-  const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, inquiry.environment));
+  const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, timeline.covers));
   const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
-  const ofCalls = outage ? undefined : locateFailedCalls(sources.calls, inquiry);
+  const ofCalls = outage ? undefined : locateFailedCalls(sources.calls, inquiry, timeline);
   const statements = toStatements('history', [
     ofCalls?.sentence,
     period && phrase`${inquiry.service} ${period}`,
@@ -279,9 +294,9 @@ async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
     ...failedCalls.filter(isNear).map((each) => phrase`At ${timeOf(Date.parse(each.at))}, ${each}`),
   ]);
   // Without an outage, the table has the changes that came shortly before the time of the question.
-  const { atMs = 0, environment } = inquiry;
+  const { atMs = 0 } = inquiry;
   const problem = locateOutage(outage) ?? ofCalls ?? { environment, callers: [], beginnings: [atMs], untilMs: atMs };
-  return complete(sources, inquiry, past, problem, { ...found, statements });
+  return complete(sources, { ...inquiry, environment }, past, problem, { ...found, statements });
 }
 
 /** Adds the table of changes, the leaders, and the latest uses of `expect`. */
@@ -299,7 +314,7 @@ async function complete(
     .slice(-3)
     .map(({ at, actor, text }): Fact => ({ kind: 'change', at, service, ...(actor && { actor }), text }));
   const answer = await addChanges(sources, past, problem, { ...draft, facts: [...draft.facts, ...stated] });
-  return { ...answer, ...(leaders.length > 0 && { leaders }) };
+  return { ...(environment && { environment }), ...answer, ...(leaders.length > 0 && { leaders }) };
 }
 
 async function addChanges(
@@ -321,7 +336,7 @@ async function addChanges(
 async function explainOutage(
   sources: Sources,
   { atMs, environment }: Inquiry,
-  { past, searchedMs, hasLater }: Investigation,
+  { past, searchedMs, hasLater, environment: selected }: Investigation,
   outage: Outage,
   facts: readonly FoundFact[] = [],
   trail?: CallTrail,
@@ -333,7 +348,10 @@ async function explainOutage(
   // The current facts show only the crash, and not the reboot behind it.
   const isReboot = own.cause === 'node' && loss.kind === 'crash';
   const reason = isStated(loss, story) && !isReboot ? undefined : reasonOf(story);
-  const period = periodOf(outage, searchedMs, atMs === undefined ? environment : undefined);
+  // The verdict names the environment of a question about the present, unless only the history knows that environment.
+  const isNamed = atMs === undefined && (environment !== undefined || sources.catalog.has(past.service));
+  const needsName = environment !== undefined || selected !== assumedEnvironment || hasRunElsewhere(past);
+  const period = periodOf(outage, searchedMs, needsName && !isNamed ? selected : undefined);
   return {
     ...(!isPresent && { period: phrase`${period}${reason && phrase`, because ${reason}`}.` }),
     history: [
@@ -351,9 +369,14 @@ async function explainOutage(
   };
 }
 
+function hasRunElsewhere({ initial, events }: ServicePast): boolean {
+  const environments = [...initial, ...events.map(({ instance }) => instance)].map(environmentOf);
+  return environments.some((each = assumedEnvironment) => each !== assumedEnvironment && !isPreview(each));
+}
+
 /** Finds what was recorded about an outage, and judges each suspect. */
 async function findCauses(sources: Sources, outage: Outage, facts: Story['facts'], trail?: CallTrail): Promise<Story> {
-  const [{ reader, catalog, clusterEvents, refusals }, { loss }] = [sources, outage];
+  const [{ reader, clusterEvents, refusals }, { loss }] = [sources, outage];
   const own = ownCauseOf(loss, sources, await findBootedNode(reader, loss));
   const around = await findSurroundings(sources, outage);
   const { affected, together, dependents } = around;
@@ -374,7 +397,7 @@ async function findCauses(sources: Sources, outage: Outage, facts: Story['facts'
     !silence?.others.includes(root.service) &&
     !(root.outage && sharesMassSilence(loss, root.outage.loss, clusterEvents)) &&
     (await isLikely(
-      ofDependency(loss, root, await reader.run(findingDependents(catalog, root.service, around.failures))),
+      ofDependency(loss, root, await reader.run(findingDependents(sources, root.service, loss, around.failures))),
     ));
   const isOfRelease = loss.release && !isOwn && !silence && (await isLikely(ofRelease(loss, loss.release, dependents)));
   const guesses: Guesses = {

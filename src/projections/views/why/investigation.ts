@@ -126,11 +126,11 @@ export async function investigate(sources: Sources, inquiry: Inquiry): Promise<I
       boots: isForDependent ? [] : await readBoots(reader, events, known.untilMs),
       expectations: stated.filter(({ at }) => !isForDependent && isRead(Date.parse(at))),
     };
-    const { outage, timeline } = await reader.run(findingOutage(sources, past, inquiry));
-    [fromMs, untilMs] = findNeededTimes(inquiry, past, outage);
+    const found = await reader.run(findingOutage(sources, past, inquiry));
+    [fromMs, untilMs] = findNeededTimes(inquiry, past, found.outage);
     if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
     if (later.canContinue && needsLater(later.reachedMs)) continue;
-    return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
+    return { ...found, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
   }
 }
 

@@ -1,15 +1,19 @@
 /** Describes a loss that the node of an instance has caused, so that all its services get one explanation. */
 
-import { joinPhrases, type Phrase, phrase, timeOf, typed } from '../../../shared/base/text/phrases.ts';
+import type { Sliced } from '../../../shared/base/slices.ts';
+import { joinPhrases, type Phrase, phrase, timeOf, toSentence, typed } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
+import type { NodeProblem } from '../../../shared/model/nodes/node-problems.ts';
 import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import type { Overview } from '../../../shared/model/overview.ts';
 import { silenceText } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { anyNodeNamed } from '../../../state/registry/catalog/node-instances.ts';
 import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
-import { nodeInstanceOf } from '../nodes.ts';
+import { listingNodeProblems, nodeInstanceOf } from '../nodes.ts';
+import type { Records } from '../verdict/index.ts';
 import type { Loss } from './losses.ts';
 import { forcedIn, quoted } from './sentences.ts';
 
@@ -50,10 +54,28 @@ function maintenanceOf({ registration, maintenance }: Instance): string {
 export function summaryOfNodes({ node_problems: problems = [] }: Pick<Overview, 'node_problems'>): Phrase {
   return joinPhrases([
     phrase`The instances of this service stand for the nodes, which ${typed('command', 'chora-manifest nodes')} lists.`,
-    ...problems.map(
-      (each) =>
-        phrase`The node ${each.node} has needed attention since ${timeOf(Date.parse(each.since))}: ${nodeProblemText(each)}.`,
-    ),
+    ...problems.map(describeProblem),
     problems.length === 0 && 'No node needs attention now.',
   ]);
+}
+
+/** Answers a question about a node. It returns `undefined` if no node has the name, or if a service has it too. */
+export function* explainingNode(records: Records, name: string): Sliced<Phrase | undefined> {
+  const { catalog, rosters } = records;
+  const isService = catalog.has(name) || rosters.of(name).length > 0 || catalog.dependents.countOf(name) > 0;
+  const own = isService ? undefined : anyNodeNamed(catalog, name);
+  if (!own) return undefined;
+  const problems = (yield* listingNodeProblems(records)).filter(({ node }) => node === nodeNameOf(own.registration));
+  return joinPhrases([
+    phrase`${name} is a node, and not a service.`,
+    ...problems.map(describeProblem),
+    problems.length === 0 && 'The node needs no attention now.',
+    own.maintenance?.draining && toSentence(maintenanceOf(own)),
+    phrase`Run ${typed('command', 'chora-manifest nodes')} to see its state, or ask why for one of its services.`,
+  ]);
+}
+
+function describeProblem(problem: NodeProblem): Phrase {
+  const since = timeOf(Date.parse(problem.since));
+  return phrase`The node ${problem.node} has needed attention since ${since}: ${nodeProblemText(problem)}.`;
 }

@@ -8,13 +8,15 @@ import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { claimsFor, placeOf, type ReachFacts } from '../reach.ts';
+import type { Covers } from '../subject.ts';
+import { covering } from '../subject.ts';
 import { inReportOrder } from '../verdict/needs.ts';
-import type { Covers } from '../verdict/scopes.ts';
 import {
   earliestMsOf,
   environmentOf,
   isCrash,
   isFailureKind,
+  isOnlyStarting,
   isUnknownKind,
   type Loss,
   type Moment,
@@ -32,10 +34,7 @@ const maxExamined = 20;
 /** A period in which a service had no serving instance, or had lost some of its instances. */
 export interface Outage {
   readonly isPartial: boolean;
-  /** It is set if only the instances of this environment were considered. */
-  readonly environment: Environment | undefined;
-  /** This field is set if several environments were considered, and only this one has lost instances. */
-  readonly confinedTo?: Environment | undefined;
+
   /** The loss that explains the outage best. */
   readonly loss: Loss;
   /** The losses of all instances that did not serve when the outage began, oldest first. */
@@ -45,8 +44,10 @@ export interface Outage {
   readonly end: Moment | undefined;
   /** True if the outage lasted at the time that was asked for. */
   readonly isCurrent: boolean;
-  /** The number of failures in a crash loop, and the latest of them. */
-  readonly loop?: { readonly failures: number; readonly latest: Loss } | undefined;
+  /** The number of failures in a crash loop, and the latest of them with the event that began its outage. */
+  readonly loop?:
+    | { readonly failures: number; readonly latest: Loss; readonly latestBegin: Outage['begin'] }
+    | undefined;
   readonly laterFailure?: Loss | undefined;
   readonly timeline: Timeline;
 }
@@ -56,7 +57,7 @@ export interface OutageQuery {
   readonly atMs: number | undefined;
   readonly nowMs: number;
   readonly environment: Environment | undefined;
-  /** Selects the environments of the verdict that the question is about. It is absent if the verdict does not narrow the question. */
+  /** Selects the instances of the verdict that the question is about. Without it, they are those that a caller has reached. */
   readonly covers?: Covers | undefined;
   /** If true, a question without an environment is about the instances that a caller without an environment reaches. */
   readonly isForDependent?: boolean | undefined;
@@ -65,49 +66,40 @@ export interface OutageQuery {
 }
 
 export interface FoundOutage {
+  /** The environment of the question, or else the one that the history has selected. */
+  readonly environment: Environment | undefined;
   readonly outage: Outage | undefined;
   readonly timeline: Timeline;
 }
 
-/** Finds the outage that a question is about. One environment can be down while the service as a whole is not. */
+/** Finds the outage that a question is about. If it names no environment, the first one with such an outage is selected. */
 export function* findingOutage(facts: ReachFacts, past: ServicePast, question: OutageQuery): Sliced<FoundOutage> {
   const instances = yield* collecting([past.initial, mapped(past.events, ({ instance }) => instance)]);
   const places = yield* findingPlaces(facts, instances);
-  const environments = new Set(places.keys());
-  const { environment, isForDependent, covers, atMs, nowMs, rosters } = question;
-  // A preview counts only for a question that names it, or if the service has run nowhere else.
-  const hasOnlyPreviews = [...environments].every(isPreview);
-  for (const each of environments)
-    if (isPreview(each) && each !== environment && !hasOnlyPreviews) environments.delete(each);
-  const coversOf = (caller: Environment | undefined): Covers => {
-    if (!caller && !isForDependent) return (own) => hasOnlyPreviews || !isPreview(own);
-    const reach = reachOf(
-      caller ?? 'plain',
-      [...places.values()],
-      caller ? [] : claimsFor(facts, past.service, caller),
-    );
-    return (own) =>
-      isWithin(reach, places.get(own) ?? { environment: own, sharedWith: undefined, claimsProduction: false });
-  };
-  const namesNone = environments.size === 1 && environments.has(undefined) && coversOf(environment)(undefined);
-  function* findingFor(caller: Environment | undefined): Sliced<FoundOutage> {
-    const timeline = yield* new Timeline(past, covers ?? coversOf(caller)).replaying((atMs ?? nowMs) + roundingMs);
-    if (rosters) timeline.census = yield* counting(rosters, timeline.covers, timeline.serving);
+  const { environment, isForDependent, atMs, nowMs, rosters } = question;
+  function* findingAmong(covers: Covers, selected: Environment | undefined): Sliced<FoundOutage> {
+    const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
+    if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);
     const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs, isForDependent);
-    return { timeline, outage: found && { ...found, environment: caller, timeline } };
+    return { environment: selected, timeline, outage: found && { ...found, timeline } };
   }
-  const whole = yield* findingFor(namesNone ? undefined : environment);
-  if (environment !== undefined || isForDependent || covers || environments.size < 2) return whole;
-  let best = whole;
-  for (const each of inReportOrder(environments).slice(0, maxExamined)) {
-    if (each === undefined) continue;
-    const found = yield* findingFor(each);
-    if (found.outage && isMoreTelling(found.outage, best.outage)) best = found;
+  if (question.covers) return yield* findingAmong(question.covers, environment);
+  if (environment || isForDependent) {
+    const claims = environment ? [] : claimsFor(facts, past.service, environment);
+    const reach = reachOf(environment ?? 'plain', [...places.values()], claims);
+    const placeOfOwn = (own: Environment | undefined): Placed =>
+      places.get(own) ?? { environment: own, sharedWith: undefined, claimsProduction: false };
+    return yield* findingAmong((own) => isWithin(reach, placeOfOwn(own)), environment);
   }
-  const named = new Set([...environments].map((each) => each ?? assumedEnvironment));
-  if (!best.outage?.isPartial || named.size < 2) return best;
-  const struck = new Set(best.outage.losses.map(({ instance }) => environmentOf(instance) ?? assumedEnvironment));
-  return struck.size === 1 ? { ...best, outage: { ...best.outage, confinedTo: [...struck][0] } } : best;
+  const all = inReportOrder(new Set(Array.from(places.keys(), (each) => each ?? assumedEnvironment)));
+  // A preview counts only if the service has run nowhere else.
+  const [first = assumedEnvironment, ...others] = all.every(isPreview) ? all : all.filter((each) => !isPreview(each));
+  const ofFirst = yield* findingAmong(covering(first), first);
+  for (const each of ofFirst.outage ? [] : others.slice(0, maxExamined)) {
+    const found = yield* findingAmong(covering(each), each);
+    if (found.outage) return found;
+  }
+  return ofFirst;
 }
 
 /** Returns the place of each environment that had an instance. It counts as shared if one of its instances was. */
@@ -121,18 +113,7 @@ function* findingPlaces({ sharing }: ReachFacts, instances: readonly InstanceHea
   return places;
 }
 
-/** Returns whether the outage of one environment answers the question better than the best outage so far. */
-function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
-  if (outage.isPartial) return false;
-  if (!best) return true;
-  if (best.isCurrent && !best.isPartial) return false;
-  if (outage.environment === 'production' && outage.isCurrent) return true;
-  return (
-    best.isPartial && best.isCurrent === outage.isCurrent && environmentOf(best.loss.instance) === outage.environment
-  );
-}
-
-type Found = Omit<Outage, 'environment' | 'timeline'>;
+type Found = Omit<Outage, 'timeline'>;
 
 function* findingAt(timeline: Timeline, atMs: number, isForDependent = false): Sliced<Found | undefined> {
   const { downtimes, alarms } = timeline;
@@ -153,7 +134,10 @@ function* findingLatest(timeline: Timeline): Sliced<Found | undefined> {
   const open = census.alarming.flatMap(({ of }) => timeline.alarmOf(of.id) ?? []);
   if (open.length > 0) return describePartial(timeline, open, true);
   const real = yield* finding(downtimes.toReversed(), ({ loss }) => !isPassing(loss));
-  const ended = alarms.filter(({ begin, end }) => end && (begin?.revision ?? 0) > (real?.end?.revision ?? -1));
+  const later = alarms.filter(({ begin, end }) => end && (begin?.revision ?? 0) > (real?.end?.revision ?? -1));
+  // The instances that repair an outage lack while they start, which must not take the place of that outage.
+  const failures = later.filter(({ loss }) => loss.removal || !isOnlyStarting(loss, Number.POSITIVE_INFINITY));
+  const ended = real || failures.length > 0 ? failures : later;
   const latest = ended.filter(({ end }) => end && end.revision >= (ended.at(-1)?.begin?.revision ?? 0));
   if (latest.length > 0) return describePartial(timeline, latest, false);
   return last && (yield* describingDowntime(timeline, real ?? last, false));
@@ -175,7 +159,11 @@ function widenToLoop({ loops }: Timeline, periods: readonly Downtime[], own: Dow
   const loop = [...loops].findLast((each) => isInLoop(own, each));
   const all = loop ? periods.filter((each) => isInLoop(each, loop)) : [];
   const [first = own, last = own] = [all[0], all.at(-1)];
-  return { first, last, loop: first === last ? undefined : { failures: all.length, latest: last.loss } };
+  return {
+    first,
+    last,
+    loop: first === last ? undefined : { failures: all.length, latest: last.loss, latestBegin: last.begin },
+  };
 }
 
 function* describingDowntime(timeline: Timeline, own: Downtime, isCurrent: boolean): Sliced<Found> {

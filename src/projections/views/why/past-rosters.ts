@@ -2,12 +2,16 @@
 
 import type { Sliced } from '../../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import type { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
-import type { Covers } from '../verdict/scopes.ts';
+import type { Covers } from '../subject.ts';
 import { findingShortage, type Shortage } from '../verdict/shortage.ts';
+import { maxGroupedIds } from '../verdict/surplus-ids.ts';
 import { emptyTally } from '../verdict/tally.ts';
 import type { Moment } from './losses.ts';
 
@@ -68,4 +72,26 @@ export function* counting(rosters: readonly Roster[], covers: Covers, serving: n
     };
   }
   return census;
+}
+
+/** Returns the counts of a timeline's census in processes, of which one can have had several ids at that revision. */
+export function countProcessesAt(
+  { initial, events }: ServicePast,
+  revision: number,
+  { census, covers }: { readonly census: Census; readonly covers: Covers },
+): Pick<Census, 'serving' | 'usual'> {
+  const listed = new Map(initial.map((each) => [each.registration.id, each]));
+  for (const event of events.filter((each) => each.revision <= revision)) {
+    if (isRemoval(event)) listed.delete(event.instance.registration.id);
+    else listed.set(event.instance.registration.id, event.instance);
+  }
+  const own = [...listed.values()].filter(({ registration }) => covers(registration.metadata.environment));
+  const vacant = new Set(census.vacancies.map(({ of }) => of.id));
+  let { serving, usual } = census;
+  for (const ids of own.length <= maxGroupedIds ? findRepeatedProcesses(own) : []) {
+    const servingIds = ids.filter((each) => isServing(each)).length;
+    serving -= Math.max(0, servingIds - 1);
+    usual -= Math.max(0, servingIds + ids.filter(({ registration }) => vacant.has(registration.id)).length - 1);
+  }
+  return { serving, usual: Math.max(serving, usual) };
 }

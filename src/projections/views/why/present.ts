@@ -4,21 +4,13 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import type { Explanation, Statement } from '../../../shared/model/causes/explanation.ts';
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
-import {
-  hasCount,
-  namedEnvironmentOf,
-  namesEnvironment,
-  servingText,
-  type Verdict,
-  verdictsOutsidePreviews,
-  verdictText,
-} from '../../../shared/model/verdict.ts';
-import { baseOf, standardEnvironments } from '../../../shared/replicated/environment-names.ts';
+import { hasCount, namesEnvironment, servingText, type Verdict, verdictText } from '../../../shared/model/verdict.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { FoundFact } from '../facts/scene.ts';
-import { inReportOrder } from '../verdict/needs.ts';
+import { environmentOfVerdict } from '../subject.ts';
 import { findingCovers } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import type { Inquiry, Investigation, Sources } from './investigation.ts';
@@ -51,13 +43,16 @@ export interface Present extends Sources {
   readonly hasPastCalls: boolean;
 }
 
-/** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
+/**
+ * Narrows an inquiry to the instances of the verdict. If the service does not run anywhere and none has failed, the
+ * verdict names no instances, and the history decides.
+ */
 export function* focusing(catalog: ReadonlyCatalog, verdict: Verdict, inquiry: Inquiry): Sliced<Inquiry> {
-  const { needs_attention, others, environment } = verdict;
-  const isChosen = needs_attention && others !== undefined;
-  const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
-  const covers = yield* findingCovers(catalog.service(inquiry.service), verdict);
-  return { ...inquiry, ...(isChosen && { environment }), covers: isOfOne ? covers : undefined };
+  const isBlank = verdict.serving + verdict.failed === 0 && !verdict.environment && !verdict.vacancies;
+  const environment = inquiry.environment ?? (isBlank ? undefined : environmentOfVerdict(verdict));
+  const hasInstances = inquiry.environment ? verdict.serving + verdict.failed > 0 : !isBlank;
+  const covers = hasInstances ? yield* findingCovers(catalog.service(inquiry.service), verdict) : undefined;
+  return { ...inquiry, environment, covers };
 }
 
 /** Omits the pieces that have no text. */
@@ -92,8 +87,10 @@ export function answerPresent(present: Present, { period, history, guesses = [],
     ...toStatements('fact', sentencesOnLocks(present)),
   ];
   const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
-  const began_at = isOfPresent && sinceMs ? formatTimestamp(Math.round(sinceMs)) : undefined;
-  return { ...account, statements, ...(began_at && { began_at }) };
+  if (!isOfPresent || !sinceMs) return { ...account, statements };
+  // The problem lasts, even if its latest outage has ended.
+  const { ended_at: _, ...lasting } = account;
+  return { ...lasting, statements, began_at: formatTimestamp(Math.round(sinceMs)) };
 }
 
 /** Returns since when the service has had the state of its verdict, if that is known. */
@@ -103,21 +100,20 @@ function sinceMsOf({ verdict, rosters, inquiry, investigation: { outage }, lasts
   const roster = rosterIn(rosters.of(inquiry.service), verdict);
   const loops = roster?.failureSeries.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
   if (state === 'flapping') return loops.length > 0 ? Math.min(...loops) : undefined;
-  const named = namedEnvironmentOf(verdict);
-  const isElsewhere = named && outage?.environment && outage.environment !== named;
-  if (!lasts || !outage || isElsewhere) return undefined;
+  if (!lasts || !outage) return undefined;
   const isState = outage.isPartial
     ? state === 'degraded'
     : !region && ['down', 'missing', 'unknown', 'draining'].includes(state);
-  return isState ? outage.begin?.atMs : undefined;
+  // Instances have served between the failures of a crash loop.
+  return isState ? (outage.loop ? outage.loop.latestBegin : outage.begin)?.atMs : undefined;
 }
 
 function headlineOf(present: Present, sinceMs: number | undefined): Phrase {
   const { verdict, inquiry, investigation, facts, hasPastCalls } = present;
   const { service, environment } = inquiry;
   const count = hasCount(verdict) ? servingText(verdict) : '';
-  const isOfBase = verdict.environment !== undefined && verdict.environment === baseOf(environment);
-  const named = isOfBase || (verdict.others && (verdict.state !== 'up' || count)) ? verdict.environment : environment;
+  const isElsewhere = verdict.environment !== undefined && verdict.environment !== (environment ?? assumedEnvironment);
+  const named = isElsewhere || verdict.others ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
     // The facts name the callers, whose failures can have begun at different times.
@@ -134,8 +130,8 @@ function headlineOf(present: Present, sinceMs: number | undefined): Phrase {
 
 function sentencesOnLocks({ state: { claims }, verdict, inquiry }: Present): readonly string[] {
   const name = inquiry.service;
-  const named = [inquiry, ...verdictsOutsidePreviews(verdict)].flatMap(({ environment }) => environment ?? []);
-  return [undefined, ...inReportOrder(new Set([...standardEnvironments, ...named]))].flatMap((environment) => {
+  const own = inquiry.environment ?? environmentOfVerdict(verdict);
+  return [undefined, own].flatMap((environment) => {
     const lock = claims.lock({ name, environment });
     if (!lock) return [];
     const holder = lock.holder ? `is held by ${quoted(lock.holder.owner)}` : 'has no holder';

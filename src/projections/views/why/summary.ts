@@ -46,16 +46,16 @@ export interface Story extends RegistryFacts, Guesses, Pick<OutageSurroundings, 
 
 /**
  * Returns a phrase such as "was partly down in staging from … to …".
- * @param named the environment that the answer has named already
+ * @param environment is given if the answer has not named it yet
  */
-export function periodOf(outage: Outage, searchedMs: number, named: string | undefined): Phrase {
-  const { isPartial, environment = outage.confinedTo, begin, end, loss, laterFailure } = outage;
+export function periodOf(outage: Outage, searchedMs: number, environment: string | undefined): Phrase {
+  const { isPartial, begin, end, loss, laterFailure, loop } = outage;
   // A drained instance that stayed registered, and did not fail, was not down.
   const hasStayed = !loss.removal || (end !== undefined && loss.removal.revision > end.revision);
   const state = isPassing(loss) ? 'unknown' : loss.kind === 'drain' && hasStayed && !laterFailure ? 'draining' : 'down';
   const from = begin ? timeOf(begin.atMs) : phrase`before ${timeOf(searchedMs)}`;
-  const where = environment && environment !== named && ` in ${environment}`;
-  return phrase`was ${isPartial ? 'partly ' : ''}${verdictStates[state].word}${where} from ${from}${end ? phrase` to ${timeOf(end.atMs)}` : ' on'}`;
+  const where = environment && ` in ${environment}`;
+  return phrase`was ${loop ? 'repeatedly ' : ''}${isPartial ? 'partly ' : ''}${verdictStates[state].word}${where} from ${from}${end ? phrase` to ${timeOf(end.atMs)}` : ' on'}`;
 }
 
 /** Returns whether a current fact states this loss, or another one with its reason. */

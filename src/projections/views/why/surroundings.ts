@@ -4,8 +4,11 @@ import { isServing, standingOf } from '../../../shared/replicated/conditions.ts'
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
-import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { findingDependentsAmong } from '../dependents.ts';
 import { reaches } from '../reach.ts';
+import type { Covers } from '../subject.ts';
+import { covering } from '../subject.ts';
 import type { EventReader, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, environmentOf, isFailureKind, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
@@ -45,19 +48,22 @@ export interface OutageSurroundings {
 }
 
 export async function findSurroundings(sources: Sources, outage: Outage): Promise<OutageSurroundings> {
-  const { reader, catalog } = sources;
+  const { reader } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;
   if (!event) return { affected: [], failures: [], dependents: new Set(), together: [] };
   const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
   const from = event.revision;
-  const { environment } = loss.instance.registration.metadata;
-  const back = { environment, from, direction: -1, limitMs: event.atMs - spreadMs } as const;
+  const own = environmentOf(loss.instance);
+  // Another environment is involved only if the calls of one of the two instances can reach the other.
+  const isInvolved = ({ instance }: RegistryEvent): boolean =>
+    isCallerOf(sources, loss)(environmentOf(instance)) || reaches(sources, own, instance);
+  const back = { isInvolved, from, direction: -1, limitMs: event.atMs - spreadMs } as const;
   const before = await readFailures(reader, { ...back, budget: { left: budgets.before } });
-  const onward = { environment, from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
+  const onward = { isInvolved, from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
   const after = await readFailures(reader, { ...onward, budget: { left: budgets.after } });
   const failures = before.failures.reverse().concat(after.failures);
-  const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
+  const dependents = await reader.run(findingDependents(sources, nameOf(loss), loss, failures));
   const isAffected = (other: Loss) =>
     reaches(sources, environmentOf(other.instance), loss.instance) &&
     cameFirst(loss, other) &&
@@ -92,12 +98,12 @@ function* findingTogether(sources: Sources, loss: Loss, failures: readonly Loss[
 }
 
 /**
- * @param environment that of the outage. The failures in a preview count only for an outage in the same preview.
+ * @param isInvolved selects the events that can have to do with the outage
  * @param isEnough ends the walk at the first failure that it accepts
  */
 async function readFailures(
   reader: EventReader,
-  { environment, ...walk }: Walk & { readonly environment: string | undefined },
+  { isInvolved, ...walk }: Walk & { readonly isInvolved: (event: RegistryEvent) => boolean },
   isEnough: (failure: Loss) => boolean = () => false,
 ) {
   const failures: Loss[] = [];
@@ -110,12 +116,11 @@ async function readFailures(
     read += step.value.events.length;
     const found = step.value.events.flatMap((event) => {
       const { instance, previous } = event;
-      const other = instance.registration.metadata.environment;
-      if (isPreview(other) && other !== environment) return [];
+
       if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
         failing.add(instance.leaseId);
       else if (failing.delete(instance.leaseId)) return [];
-      return failureOf(event);
+      return failureOf(event).filter(() => isInvolved(event));
     });
     failures.push(...found);
     if (found.some(isEnough)) break;
@@ -134,8 +139,19 @@ function failureOf(event: RegistryEvent): Loss[] {
   return kind && isFailureKind(kind) ? [{ kind, instance, event }] : [];
 }
 
+/** Covers the environments whose callers reach the instance of a loss. A preview counts only for its own losses. */
+function isCallerOf(sources: Sources, { instance }: Loss): Covers {
+  const isOwn = covering(environmentOf(instance) ?? assumedEnvironment);
+  return (caller) => isOwn(caller) || (!isPreview(caller) && reaches(sources, caller, instance));
+}
+
 /** A dependent that is gone has left the catalog, so its dependencies are taken from the event of its failure. */
-export function* findingDependents(catalog: ReadonlyCatalog, service: string, failures: Failures): Sliced<Set<string>> {
+export function* findingDependents(
+  sources: Sources,
+  service: string,
+  loss: Loss,
+  failures: Failures,
+): Sliced<Set<string>> {
   const failed = new Map<string, string[]>();
   for (const [name, { instance }] of yield* findingFirstOfEach(failures, () => true)) {
     for (const dependency of instance.registration.metadata.dependencies ?? []) {
@@ -145,7 +161,9 @@ export function* findingDependents(catalog: ReadonlyCatalog, service: string, fa
   }
   const found = new Set([service]);
   for (const name of found) {
-    for (const dependent of [...(failed.get(name) ?? []), ...(catalog.dependents.of(name) ?? [])]) {
+    const isIndexed = found.size <= maxDependents && sources.catalog.dependents.of(name) !== null;
+    const listed = isIndexed ? yield* findingDependentsAmong(sources.catalog, name, isCallerOf(sources, loss)) : [];
+    for (const dependent of [...(failed.get(name) ?? []), ...listed]) {
       if (slice.isOver()) yield;
       if (found.size <= maxDependents) found.add(dependent);
     }

@@ -7,7 +7,7 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
-import type { Covers } from '../verdict/scopes.ts';
+import type { Covers } from '../subject.ts';
 import {
   changesVersion,
   isFailureKind,

@@ -35,10 +35,12 @@ import {
   parseInstanceFilter,
   parseListQuery,
   parseLongPoll,
+  parseReportQuery,
   parseSearchQuery,
   parseWhyQuery,
 } from '../../../shared/model/queries/queries.ts';
 import { parametersOf } from '../../../shared/model/queries/query-parameters.ts';
+import type { ReportQuery } from '../../../shared/model/service.ts';
 import { parseName } from '../../../shared/model/validation/instance-requests.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
@@ -151,12 +153,12 @@ export function registryMethods(pipeline: Pipeline): Translations {
       const result = await call.run(operations.capabilities, query, freshnessOf(request));
       return encodedPage(toQueryResponse(result), result.value, call);
     }),
-    GetDependencies: unary<WireReadRequest>(operations.dependencies, async (request, call) => {
-      const result = await call.run(operations.dependencies, undefined, freshnessOf(request));
+    GetDependencies: unary<WireReadRequest & ReportQuery>(operations.dependencies, async (request, call) => {
+      const result = await call.run(operations.dependencies, parseReportQuery(request), freshnessOf(request));
       return encodedInSlices(dependencies, { ...result.value, ...toQueryResponse(result) }, toDependencyMessage, call);
     }),
-    GetOverview: unary<WireReadRequest>(operations.overview, async (request, call) => {
-      const result = await call.run(operations.overview, undefined, freshnessOf(request));
+    GetOverview: unary<WireReadRequest & ReportQuery>(operations.overview, async (request, call) => {
+      const result = await call.run(operations.overview, parseReportQuery(request), freshnessOf(request));
       return encodedInSlices(overview, { ...result.value, ...toQueryResponse(result) }, (problem) => problem, call);
     }),
     Watch: { operation: operations.watch, serve: serveWatch },

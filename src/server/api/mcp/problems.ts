@@ -2,7 +2,6 @@ import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { Consistency } from '../../../shared/model/service.ts';
-import { servingOf } from '../../../shared/model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { McpReader } from './reader.ts';
@@ -56,6 +55,7 @@ function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
   const facts = distinctFacts(problem.facts ?? []).filter(({ kind }) => !['advice', 'silence', 'calls'].includes(kind));
   return {
     service,
+    environment: problem.verdict.environment,
     kind,
     ...verdictBeside(kind, problem.verdict),
     ...(facts.length > 0 && {
@@ -67,7 +67,7 @@ function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
     since: since ?? undefined,
     owner: cutName(owner),
     instances,
-    instances_up: servingOf(problem.verdict),
+    instances_up: problem.verdict.serving,
     dependents,
     ...(omitted > 0 && { dependents_omitted: omitted }),
     ...(advice && { advice_for_operator: advice }),

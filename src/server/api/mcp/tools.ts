@@ -4,15 +4,18 @@ import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { unixMsOf } from '../../../shared/base/text/unix-time.ts';
 import { secondsOf } from '../../../shared/consul/go-duration.ts';
 import { unlessBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
+import type { Relations } from '../../../shared/model/dependencies.ts';
 import { type DependencyGraph, findingRelated } from '../../../shared/model/dependencies.ts';
-import { findOnlyPreview, findPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
+import { omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { defaultCapabilityLimit } from '../../../shared/model/queries/queries.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
-import { serves, servingOf, verdictFor } from '../../../shared/model/verdict.ts';
+import { serves, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import { operations } from '../operations.ts';
@@ -159,7 +162,7 @@ export const tools: readonly AgentTool[] = [
     'Lists the services that depend on a service, directly or through others, with their owners. They may fail if it stops.',
     { service },
     async (reader, { service: name }) => {
-      const graph = await readGraphWith(reader, name);
+      const graph = await readGraphWith(reader, name, 'dependents');
       const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependents', true), reader);
       const own = graph.services.find((each) => each.name === name);
       if (!own && found.length === 0) throw await notRegistered(reader, name);
@@ -292,19 +295,25 @@ export async function readService(
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 
-/** Reads the graph without the previews, except for the one that the agent has named, or in which alone the service runs. */
-async function readGraphWith(reader: McpReader, name: string, environment?: string): Promise<DependencyGraph> {
-  const { value } = await reader.run(operations.dependencies, undefined);
-  const preview = findPreview(value, environment) ?? findOnlyPreview(value, name);
-  return processScheduler.inSlices(omittingPreviews(value, preview), reader);
+/** Reads the relations of a service in the environment that the agent has named, or else in production or its only one. */
+async function readGraphWith(
+  reader: McpReader,
+  service: string,
+  direction: Relations['direction'],
+  named?: string,
+): Promise<DependencyGraph> {
+  const around = { service, direction, transitive: true };
+  const verdict = (await summariesOf(reader, [service])).get(service)?.verdict;
+  const own = (verdict ? verdictsOf(verdict) : []).map(({ environment = assumedEnvironment }) => environment);
+  const environment = [named, assumedEnvironment].find((each) => own.includes(each as Environment)) ?? own[0];
+  const { value } = await reader.run(operations.dependencies, { environment, around });
+  return processScheduler.inSlices(omittingPreviews(value), reader);
 }
 
 /** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
 async function readDependencies(reader: McpReader, name: string, environment?: string): Promise<ToolOutput> {
-  const graph = await readGraphWith(reader, name, environment);
-  const related = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
-  const own = graph.services.find((each) => each.name === name)?.verdict;
-  const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));
+  const graph = await readGraphWith(reader, name, 'dependencies', environment);
+  const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
   const direct = found.filter((each) => each.direct).slice(0, maxItems);
   const notChecked = direct.flatMap((each) => (each.verdict?.not_checked ? each.name : []));
   const down = found.filter(({ status, verdict }) => (verdict ? !serves(verdict) : !isTakenAsUp({ status })));

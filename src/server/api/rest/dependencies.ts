@@ -15,10 +15,11 @@ import { notRegistered, show, statesOf } from './reads.ts';
 export const dependencyRoutes: readonly Route[] = [
   route(getDependencyGraph, async (request, reply) => {
     refuseOtherParameters(request, getDependencyGraph.query);
-    const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
+    const environment = single(queryOf(request), 'environment');
+    const result = await request.call.run(operations.dependencies, { environment }, freshnessOf(request));
     const { services, missing, previews = [] } = result.value;
     const lists = [services, missing, ...previews.flatMap((preview) => [preview.services, preview.missing])];
-    return show(request, reply, result, ['graph', ...lists.flatMap(statesOf)], result.value);
+    return show(request, reply, result, ['graph', environment, ...lists.flatMap(statesOf)], result.value);
   }),
   route(getDependencies, (request, reply) => relations(request, reply, 'dependencies')),
   route(getDependents, (request, reply) => relations(request, reply, 'dependents')),
@@ -32,7 +33,9 @@ async function relations(
   const name = parseName(pathParameter(request, 'name'));
   refuseOtherParameters(request, getDependencies.query);
   const transitive = single(queryOf(request), 'transitive') ?? false;
-  const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
+  const environment = single(queryOf(request), 'environment');
+  const around = { service: name, direction, transitive };
+  const result = await request.call.run(operations.dependencies, { environment, around }, freshnessOf(request));
   const graph = result.value;
   const finding =
     direction === 'dependencies'
@@ -40,11 +43,16 @@ async function relations(
       : findingRelated(graph, name, direction, transitive);
   const found = await processScheduler.inSlices(finding, request.call);
   const own = graph.services.find((service) => service.name === name);
-  if (!own && found.length === 0) throw notRegistered(reply, result, `No instance of service '${name}' is registered.`);
+  if (!own && found.length === 0)
+    throw notRegistered(
+      reply,
+      result,
+      `No instance of service '${name}' is registered${environment ? ` in ${environment}` : ''}.`,
+    );
   const { verdict } = own ?? graph.missing.find((service) => service.name === name) ?? {};
   const body = { name, status: own?.status ?? 'missing', verdict, transitive, [direction]: found };
   const ready = direction === 'dependencies' ? { ready: found.every((each) => isReadyFor(verdict, each)) } : {};
-  return show(request, reply, result, [direction, name, transitive, ...statesOf([body, ...found])], {
+  return show(request, reply, result, [direction, name, transitive, environment, ...statesOf([body, ...found])], {
     ...body,
     ...ready,
   });

@@ -133,6 +133,8 @@ export interface Leadership extends Phrase {
 /** Explains an outage of a service from the history. Every interface shows this same result. */
 export interface Explanation {
   readonly service: string;
+  /** The environment that the explanation is about. Unless the query names one, it is production, or else the one with the problem. */
+  readonly environment?: string | undefined;
   /** The answer in a few sentences. It also says so if there was no outage, or if the history has no cause. */
   readonly summary: string;
   /** The parts of the summary in their order. */
@@ -159,7 +161,7 @@ export interface Explanation {
   readonly more_changes_since?: string | undefined;
   /** The services that depend on this service, directly or not, and that failed during its outage. */
   readonly affected: readonly string[];
-  /** The service's leader in each environment that has candidates. The field is absent, and never empty, without candidates. */
+  /** The service's leader in the environment of the explanation. The field is absent, and never empty, without candidates. */
   readonly leaders?: readonly Leadership[] | undefined;
 }
 

@@ -8,7 +8,7 @@ import { parseWith } from '../../replicated/validation/validation.ts';
 import type { WhyQuery } from '../causes/explanation.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
-import type { CapabilityQuery, Consistency, ListQuery, LongPoll } from '../service.ts';
+import type { CapabilityQuery, Consistency, ListQuery, LongPoll, ReportQuery } from '../service.ts';
 import { parseName } from '../validation/instance-requests.ts';
 import type { GroupedWatchQuery } from './grouped-watch.ts';
 import {
@@ -136,6 +136,11 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
 export function parseWhyQuery(service: unknown, raw: Raw, alsoAllowed: readonly string[] = []): WhyQuery {
   refuseUnknown(raw, ['at', 'environment', ...alsoAllowed]);
   return { service: parseName(service), at: single(raw, 'at'), environment: single(raw, 'environment') };
+}
+
+/** @throws RegistryError `invalid_parameter` for an invalid environment */
+export function parseReportQuery({ environment }: ReportQuery): ReportQuery {
+  return { environment: single({ environment }, 'environment') };
 }
 
 /** @throws RegistryError `invalid_parameter` that names the invalid parameter */

@@ -77,7 +77,7 @@ export function matchesShared(registration: SharedFields, filter: VisibleFilter)
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
-  if (!isInEnvironment(metadata, filter.environment) && (metadata.environment || !isForLeaderOfProduction(filter)))
+  if (!isInEnvironment(metadata, filter.environment) && (metadata.environment || !acceptsUnlabelled(filter)))
     return false;
   if (filter.interface !== undefined && !hasInterface(registration, filter.interface)) return false;
   if (filter.dependency !== undefined && !metadata.dependencies?.includes(filter.dependency)) return false;
@@ -85,6 +85,8 @@ export function matchesShared(registration: SharedFields, filter: VisibleFilter)
   if (filter.metadata !== undefined && !hasMetadata(metadata, filter.metadata)) return false;
   return filter.tags?.every((tag) => carriesTag(metadata, tag)) ?? true;
 }
+
+const acceptsUnlabelled = (filter: VisibleFilter) => filter.includesUnlabelled || isForLeaderOfProduction(filter);
 
 /** The cache of results for one version range has at most this many versions. */
 const maxKnownVersions = 10_000;

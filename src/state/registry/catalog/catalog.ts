@@ -114,6 +114,8 @@ export class Catalog {
     furtherEnvironments: 0,
   };
   readonly #maxCandidates: number;
+  /** The services that have changed since `takeChanged`. Without this set, all services count as changed. */
+  #changed: Set<string> | undefined;
 
   constructor(maxCandidates = defaultMaxCandidates) {
     this.#maxCandidates = maxCandidates;
@@ -140,16 +142,6 @@ export class Catalog {
   /** Whether any instance is in a separate environment or in a preview. */
   get hasFurtherEnvironments(): boolean {
     return this.#ofServices.furtherEnvironments > 0;
-  }
-
-  /** Number of instances in a region. */
-  countIn(region: string): number {
-    return this.#byValue.countOf({ metadata: { region } }) ?? 0;
-  }
-
-  /** Yields the number of instances in each region. The iteration may continue after the catalog has changed. */
-  countsOfRegions(): Iterable<number> {
-    return this.#byValue.countsOf('region');
   }
 
   /**
@@ -276,6 +268,18 @@ export class Catalog {
     return this.#unhealthy;
   }
 
+  /** Returns the services that have changed since the last call, or `undefined` for all. A catalog has only one such reader. */
+  takeChanged(): ReadonlySet<string> | undefined {
+    const changed = this.#changed;
+    this.#changed = new Set();
+    return changed;
+  }
+
+  #noteChange({ name }: ListedService): void {
+    // The names of removed services must not pile up while nobody reads them.
+    if (this.#changed && this.#changed.add(name).size > this.services) this.#changed = undefined;
+  }
+
   /**
    * Returns each service's node of the dependency graph, sorted by name. A node stays the same object until it changes.
    */
@@ -331,6 +335,7 @@ export class Catalog {
     const slot = this.#rows.add(instance, registration);
     const row = this.#rows.at(slot);
     service.add(row, slot);
+    this.#noteChange(service);
     this.#untidy.add(service);
     this.#noteHealth(service);
     this.#byLease.add(row.leaseId, slot);
@@ -410,6 +415,7 @@ export class Catalog {
     run.add(this.#rows, slot, service.size);
     this.#rows.changeState(slot, run.after, run.lastRevision, run.renewal);
     service.statusChanged(profile, run);
+    this.#noteChange(service);
     const { up, unknown } = this.#byStatus;
     (run.after.status === 'up' ? unknown : up).remove(leaseId);
     (run.after.status === 'up' ? up : unknown).add(leaseId);
@@ -427,6 +433,7 @@ export class Catalog {
     );
     const after = this.#rows.at(slot);
     service.replace(before, after, slot);
+    this.#noteChange(service);
     this.checked.replace(before, after);
     this.restarting.remove(before);
     this.restarting.add(after);
@@ -467,6 +474,7 @@ export class Catalog {
     const { registration, status } = row;
     const service = this.#serviceOf(row);
     service.remove(row, slot);
+    this.#noteChange(service);
     this.checked.remove(row);
     this.restarting.remove(row);
     this.owners.change(registration.owningNode, -1);

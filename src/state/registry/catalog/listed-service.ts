@@ -425,12 +425,15 @@ export class ListedService implements Peers {
     return makeNode(this.name, this.countsOutsidePreviews, dependencies);
   }
 
-  /** Returns the node that covers only the instances of one environment. */
-  nodeIn(environment: Environment): CatalogNode {
+  /** Returns the node that covers only the instances of some environments, which have the given counts. */
+  nodeAmong(
+    covers: (environment: Environment | undefined) => boolean,
+    counts: Readonly<Record<Status, number>>,
+  ): CatalogNode {
     const dependencies = new ValueCounts();
     for (const { metadata } of this.profiles())
-      if (metadata.environment === environment) dependencies.change(metadata.dependencies ?? [], 1);
-    return makeNode(this.name, this.countsIn(environment), dependencies.some(maxDependencies));
+      if (covers(metadata.environment)) dependencies.change(metadata.dependencies ?? [], 1);
+    return makeNode(this.name, counts, dependencies.some(maxDependencies));
   }
 
   /** Returns the service's summary. It is the same object until its content changes. */
@@ -452,15 +455,31 @@ export class ListedService implements Peers {
     return this.#summary;
   }
 
-  /** Works like `summary`, but limits the status, the versions and the counts to the instances of one environment. */
+  /** Works like `summary`, but covers only the instances of one environment. Production includes those without one. */
   summaryIn(environment: string | undefined): CatalogSummary {
     const whole = this.summary();
-    if (environment === undefined || this.sizeIn(environment) === this.size) return whole;
+    if (environment === undefined) return whole;
+    const profiles = this.#profilesIn(environment);
+    if (profiles.length === this.#profiles.size) return whole;
     if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
     const numbers = numbersIn(this.headers(), environment);
-    const { dependencies } = isPreview(environment) ? this.nodeIn(environment as Environment) : whole;
-    this.#part = { of: whole, environment, summary: { ...whole, ...numbers, dependencies } };
+    const valuesOf = (listOf: (profile: Profile) => readonly string[] | undefined, most = maxValues) => {
+      const values = new ValueCounts();
+      for (const profile of profiles) values.change(listOf(profile) ?? [], 1);
+      return values.some(most);
+    };
+    const lists = {
+      interfaces: valuesOf(interfaceTypesOf),
+      owners: valuesOf(({ metadata: { owner } }) => (owner === undefined ? [] : [owner])),
+      tags: valuesOf(({ metadata }) => metadata.tags),
+      dependencies: valuesOf(({ metadata }) => metadata.dependencies, maxDependencies),
+    };
+    this.#part = { of: whole, environment, summary: { ...whole, ...numbers, ...lists } };
     return this.#part.summary;
+  }
+
+  #profilesIn(wanted: string): Profile[] {
+    return [...this.profiles()].filter(({ metadata }) => (metadata.environment ?? assumedEnvironment) === wanted);
   }
 
   /** Yields the distinct profiles of the instances, in no particular order. */
@@ -468,20 +487,31 @@ export class ListedService implements Peers {
     for (const { profile } of this.#profiles.values()) yield profile;
   }
 
+  /** Works like `profiles`, and adds the number of instances that have each profile. */
+  *profileSizes(): Iterable<readonly [Profile, number]> {
+    for (const { profile, rows } of this.#profiles.values()) yield [profile, rows];
+  }
+
   /** Yields the distinct tags, owners or regions of the service's instances. */
   valuesOf(kind: 'tag' | 'owner' | 'region'): Iterable<string> {
     return (kind === 'tag' ? this.#tags : kind === 'owner' ? this.#owners : this.#regions).all();
   }
 
-  /** Whether the service has the requested status, and each other condition is met by at least one of its instances. */
+  /**
+   * Whether the service has the requested status, and each other condition is met by at least one of its instances. With an
+   * environment, only the instances in that environment count.
+   */
   meets({ status, tags = [], interface: type, environment, version, metadata }: CatalogConditions): boolean {
+    const own = environment === undefined ? undefined : this.#profilesIn(environment);
+    const has = (counts: ValueCounts, value: string | undefined, isOwn: (profile: Profile) => unknown): boolean =>
+      value === undefined || (counts.countOf(value) > 0 && (own?.some(isOwn) ?? true));
     return (
-      tags.every((tag) => this.#tags.countOf(tag) > 0) &&
-      (type === undefined || this.#interfaces.countOf(type) > 0) &&
-      (environment === undefined || this.sizeIn(environment) > 0) &&
-      (version === undefined || this.#versions.countOf(version) > 0) &&
-      (metadata?.region === undefined || this.#regions.countOf(metadata.region) > 0) &&
-      (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0) &&
+      own?.length !== 0 &&
+      tags.every((tag) => has(this.#tags, tag, (each) => each.metadata.tags?.includes(tag))) &&
+      has(this.#interfaces, type, (each) => interfaceTypesOf(each).some((other) => other === type)) &&
+      has(this.#versions, version, (each) => each.version === version) &&
+      has(this.#regions, metadata?.region, (each) => each.metadata.region === metadata?.region) &&
+      has(this.#owners, metadata?.owner, (each) => each.metadata.owner === metadata?.owner) &&
       (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
     );
   }

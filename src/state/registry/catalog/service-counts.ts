@@ -3,6 +3,7 @@
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { CatalogNode } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Status } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { newestFirst } from './sorted-versions.ts';
 
 export function makeNode(
@@ -55,7 +56,7 @@ export function numbersIn(instances: Iterable<InstanceHeader>, environment: stri
   let draining = 0;
   for (const instance of instances) {
     const { version, metadata } = instance.registration;
-    if (metadata.environment !== environment) continue;
+    if ((metadata.environment ?? assumedEnvironment) !== environment) continue;
     counts[instance.status]++;
     versions.set(version, (versions.get(version) ?? 0) + 1);
     draining += drained(instance);

@@ -110,11 +110,6 @@ export class ValueIndexes {
     return condition ? sizeOf(condition) : null;
   }
 
-  /** Yields the number of instances for each value of this kind. */
-  *countsOf(kind: Kind): Iterable<number> {
-    for (const [, { size }] of this.#indexes[kind].entries()) yield size;
-  }
-
   /**
    * Returns the smallest candidate set that contains all matches; `null` if no condition has complete posting lists.
    */

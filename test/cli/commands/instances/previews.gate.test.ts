@@ -227,7 +227,7 @@ test('the graph of a preview borrows from production only what is shared', async
   await start('ledger', undefined);
   await start('web', preview, ['ledger', 'mail']);
   expect(await print(`graph web --environment ${preview}`)).toMatch(
-    /^web up\n├── ledger not running\n└── mail up \(borrowed from production\)\n/,
+    /^web up\n├── ledger missing\n└── mail up \(borrowed from production\)\n/,
   );
 });
 
@@ -237,17 +237,17 @@ test('the clean-up of a preview tells a script, too, that no instance has matche
   expect(outcome).toEqual({ code: 0, out: '', err: `No instance is registered in ${preview}.\n` });
 });
 
-test('status of a preview ends with an all-clear only if it has reported no problem', async () => {
+test('status of a preview gives an all-clear only if it has reported no problem', async () => {
   const { registry, start, stop } = await startStaging();
   const readEnd = async () => {
     const { code, out } = await run(['status', '--environment', preview, '--url', registry.url]);
-    return [code, out.trim().split('\n').at(-1)];
+    return [code, out];
   };
   await start('billing', preview);
   expect(await readEnd()).toEqual([0, expect.stringContaining(`no service needs attention in ${preview}`)]);
   await stop('billing', preview, 3);
   expect(await readEnd()).toEqual([
     0,
-    expect.stringMatching(/ up in all environments, but pr-12-on-staging has the problems/),
+    expect.stringMatching(/1 service needs attention in pr-12-on-staging.*\nbilling +down/s),
   ]);
 });

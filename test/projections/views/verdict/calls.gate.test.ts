@@ -43,7 +43,7 @@ const problems = () => readsOf(world).overview.problems.map(({ service, kind }) 
 
 test('every report shows who saw which instance fail', async () => {
   for (const caller of ['shop', 'portal']) report(caller, { 'billing-1': '503', 'billing-2': undefined });
-  const text = '20 of 20 calls from portal and shop to billing-1 got 503. Calls to billing-2 work.';
+  const text = '20 of 20 calls from portal and shop to billing-1 got 503. Calls to billing-2 are answered.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
     `Calls to billing have been failing since TIME, while 2 instances are serving. ${text}`,

@@ -9,7 +9,7 @@ beforeEach(() => {
   world = new World();
 });
 
-const status = (environment?: string) => renderOverview(readsOf(world).overview, false, environment);
+const status = (environment?: string) => renderOverview(readsOf(world).overviewIn(environment), false);
 
 function failInBothEnvironments(): void {
   world.start('db', { manifest_shared: true });

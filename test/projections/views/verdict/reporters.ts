@@ -21,10 +21,16 @@ import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import type { Explanation } from '../../../../src/shared/model/causes/explanation.ts';
 import { related } from '../../../../src/shared/model/dependencies.ts';
 import { GraphMaker } from '../../../../src/shared/model/dependency-graph.ts';
-import { graphIn } from '../../../../src/shared/model/environment-graph.ts';
 import type { RegistryService } from '../../../../src/shared/model/service.ts';
 import { troubleClauses } from '../../../../src/shared/model/trouble.ts';
-import { type Verdict, verdictIn, verdictsOf, verdictText } from '../../../../src/shared/model/verdict.ts';
+import {
+  placedVerdictText,
+  type Verdict,
+  verdictIn,
+  verdictsOf,
+  verdictText,
+} from '../../../../src/shared/model/verdict.ts';
+import type { Environment } from '../../../../src/shared/replicated/records.ts';
 import { withMissing } from '../../../../src/ui/graph/missing-services.ts';
 import { servicesOf } from '../../../../src/ui/graph/shown-graph.ts';
 import { shownVerdict, verdictOfService } from '../../../../src/ui/parts/shown-verdict.ts';
@@ -76,9 +82,12 @@ export function readsOf(world: World) {
   const { records, state } = world;
   const catalog = (environment?: string) =>
     inOneGo(addingVerdicts(records, inOneGo(state.catalog.summaries({ environment }, 100)).services, environment));
-  const overview = inOneGo(makingOverview(records.catalog, state.position, records.history, records)).value;
-  const graph = inOneGo(makingGraph(records, state.position, new GraphMaker())).value;
-  return { world, catalog, overview, graph };
+  const recordsIn = (environment?: string) => ({ ...records, environment: environment as Environment | undefined });
+  const overviewIn = (environment?: string) =>
+    inOneGo(makingOverview(records.catalog, state.position, records.history, recordsIn(environment))).value;
+  const graphIn = (environment?: string) =>
+    inOneGo(makingGraph(recordsIn(environment), state.position, new GraphMaker())).value;
+  return { world, catalog, overview: overviewIn(), graph: graphIn(), overviewIn, graphIn };
 }
 
 interface Question extends ReturnType<typeof readsOf> {
@@ -142,9 +151,9 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   },
   'the dependencies of a service': ({ graph, service, environment, verdict }) =>
     service === 'db' && !environment ? [related(graph, 'web', 'dependencies', false)[0]?.verdict, verdict] : null,
-  'the command status': ({ overview, service, environment, verdict }) => [
-    cellOf(renderOverview(overview, false, environment), service),
-    verdict.needs_attention ? verdictText(verdict) : undefined,
+  'the command status': ({ overviewIn, service, environment, verdict }) => [
+    cellOf(renderOverview(overviewIn(environment), false), service),
+    verdict.needs_attention ? placedVerdictText(verdict, environment) : undefined,
   ],
   'the command services': (question) =>
     isListed(question)
@@ -154,9 +163,9 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
         ]
       : null,
   'the command graph'(question) {
-    const { graph, service, environment, verdict } = question;
+    const { graphIn, service, environment, verdict } = question;
     if (!nodeOf(question) || verdict.state === 'stopped' || (environment && !isListed(question))) return null;
-    const [line] = renderTree(graphIn(graph, environment), service, 'dependencies', false).split('\n');
+    const [line] = renderTree(graphIn(environment), service, 'dependencies', false).split('\n');
     return [line, `${service} ${verdictText(verdict)}`];
   },
   'the warning of drain'({ overview, service, environment, verdict }) {

@@ -108,11 +108,7 @@ describe('one service', () => {
     stage.start('api/a', { environment: 'production' });
     stage.start('api/b', { environment: 'staging' });
     stage.stop('api/a');
-    await expectWhy(
-      'api',
-      'deregistration',
-      'api is up in staging: 1 instance is serving. In production, it is not running.',
-    );
+    await expectWhy('api', 'deregistration', 'api is not running in production.');
     await expectWhy('api', undefined, 'api is up in staging', { environment: 'staging' });
     await expectWhy('api', undefined, 'has no instance in development', { environment: 'development' });
   });

@@ -53,8 +53,11 @@ describe('the table of changes', () => {
   test.each<[string[], () => unknown]>([
     [['pay: pay-3 added'], () => world.start('pay/pay-3', needs)],
     [['pay: pay-3 added with version 2.0.0'], () => world.start('pay/pay-3', { version: '2.0.0' })],
-    [['pay: pay-1 restarted'], () => replace('pay/pay-1', 'pay/pay-1', { host: '10.0.1.1' })],
-    [['cache: cache-9 restarted'], () => replace('cache/cache-1', 'cache/cache-9', { host: '10.0.3.1' })],
+    [['pay: pay-1 restarted'], () => replace('pay/pay-1', 'pay/pay-1', { host: '10.0.1.1', ...needs })],
+    [
+      ['cache: cache-9 restarted'],
+      () => replace('cache/cache-1', 'cache/cache-9', { host: '10.0.3.1', dependencies: ['disk'] }),
+    ],
     [
       ['cache: cache-1 stopped', 'cache: cache-9 added'],
       () => replace('cache/cache-1', 'cache/cache-9', { host: '10.0.3.9' }),
@@ -62,6 +65,10 @@ describe('the table of changes', () => {
     [
       ['cache: cache-1 got the address 10.0.3.9:80'],
       () => replace('cache/cache-1', 'cache/cache-1', { host: '10.0.3.9' }),
+    ],
+    [
+      ['cache: cache-1 restarted, and changed metadata (dependencies)'],
+      () => replace('cache/cache-1', 'cache/cache-1', { host: '10.0.3.1' }),
     ],
     [['cache: cache-1 drained: "new disk"'], () => world.drain('cache/cache-1', true, 'new disk')],
     [['disk: disk-1 deployed with version 2.0.0'], () => world.start('disk/disk-1', { version: '2.0.0' })],
@@ -79,7 +86,7 @@ describe('the table of changes', () => {
 
   test('does not call it a restart if an instance registers again after its expiry', async () => {
     world.lapse('cache/cache-1', 'removed');
-    world.start('cache/cache-1', { host: '10.0.3.1' });
+    world.start('cache/cache-1', { host: '10.0.3.1', dependencies: ['disk'] });
     world.call(payFails);
     expect(await readRows()).toEqual(['cache: cache-1 expired', 'cache: cache-1 registered again']);
   });
@@ -87,7 +94,7 @@ describe('the table of changes', () => {
   test('keeps the stop of a restart if the problem began in between', async () => {
     world.stop('cache/cache-1', 'stopped by SIGTERM');
     world.call(payFails);
-    world.start('cache/cache-1', { host: '10.0.3.1' });
+    world.start('cache/cache-1', { host: '10.0.3.1', dependencies: ['disk'] });
     expect(await readRows()).toEqual(['cache: cache-1 stopped', 'cache: cache-1 restarted']);
   });
 
@@ -237,7 +244,7 @@ test('a service that has stayed up names the recent failure of a dependency afte
   world.crash('cache/cache-1');
   const crashed = world.now.slice(0, 19);
   world.wait(3);
-  world.start('cache/cache-1', { host: '10.0.3.1' });
+  world.start('cache/cache-1', { host: '10.0.3.1', dependencies: ['disk'] });
   expect((await whyOf(world, 'pay')).summary).toBe(
     `pay is up: 2 instances are serving. Its dependency cache is up, after a failure at ${crashed}Z.`,
   );

@@ -21,8 +21,8 @@ beforeEach(() => {
 
 const why = (service: string) => whyOf(world, service);
 const status = () => renderOverview(readsOf(world).overview, false);
-const factsOf = async (service: string, seen: ServiceFact['seen']) =>
-  ((await why(service)).current_facts ?? []).filter((fact) => fact.seen === seen);
+const factsOf = async (service: string, seen: ServiceFact['seen'], environment?: string) =>
+  ((await whyOf(world, service, environment)).current_facts ?? []).filter((fact) => fact.seen === seen);
 
 const got500 = { failure: '500' } as const;
 const payFails: Traffic = { shop: { 'pay-1': got500, 'pay-2': got500 } };
@@ -145,8 +145,8 @@ describe('the beginning of an outage of calls', () => {
     world.wait(30);
     const ofStaging = world.call({ desk: { 'tax-1': counts } }, 6);
     const ofProduction = world.call({ desk: { 'tax-1': counts, 'tax-2': counts } }, 3);
-    const dates = Object.fromEntries((await factsOf('tax', seen)).map(({ environment, at }) => [environment, at]));
-    expect(dates).toEqual({ staging: ofStaging, production: ofProduction });
+    expect(await factsOf('tax', seen, 'staging')).toMatchObject([{ at: ofStaging }]);
+    expect(await factsOf('tax', seen, 'production')).toMatchObject([{ at: ofProduction }]);
   });
 
   test('is not moved by later failures in another environment', async () => {
@@ -155,7 +155,9 @@ describe('the beginning of an outage of calls', () => {
     world.call({ desk: { 'tax-1': got500 } });
     world.call({ desk: { 'tax-2': got500 } }, 6);
     const at = world.call({ desk: { 'tax-1': got500, 'tax-2': got500 } });
-    expect(await factsOf('tax', 'calls')).toContainEqual(expect.objectContaining({ environment: 'staging', at }));
+    expect(await factsOf('tax', 'calls', 'staging')).toContainEqual(
+      expect.objectContaining({ environment: 'staging', at }),
+    );
   });
 
   test('is that of the first caller, so the headline names no caller that has joined later', async () => {

@@ -50,14 +50,14 @@ test('a change of the leader is neither an outage nor a change before one', asyn
   expect(await outageOf(elected)).toBe(await outageOf(plain));
 });
 
-test('has one entry for each environment, and only one for a question about an environment', async () => {
+test('names the leader of the environment that the explanation is about', async () => {
   const stage = stageWith({ role, environment: 'staging' });
   stage.start('billing/p', { role, environment: 'production' });
   stage.start('billing/n', { role });
   stage.start('billing/d', { environment: 'development' });
   const leadersOf = async (environment?: string) =>
     (await stage.why('billing', { environment })).leaders?.map((each) => `${each.environment} ${each.instance}`);
-  expect(await leadersOf()).toEqual(['production p', 'staging a']);
+  expect(await leadersOf()).toEqual(['production p']);
   expect(await leadersOf('staging')).toEqual(['staging a']);
   expect(await leadersOf('development')).toBeUndefined();
 });

@@ -189,7 +189,7 @@ describe('a node in the reports', () => {
     }
     expect(hosts.overview).not.toHaveProperty('node_problems');
     expect(hosts.overview.problems.map(({ service }) => service)).not.toContain(agentService);
-    expect(await hosts.why('mail')).toMatchObject({ cause: 'node', ended_at: expect.any(String) });
+    expect(await hosts.why('mail')).toMatchObject({ cause: 'node', verdict: { state: 'flapping' } });
   });
 
   it('is the cause if its own check fails, and not if the check of a service fails', async () => {

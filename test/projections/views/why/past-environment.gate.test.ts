@@ -12,5 +12,10 @@ test.each([
   stage.crash(`pay/${id}`);
   stage.wait(20);
   start(id);
-  expect((await stage.why('pay')).summary).toContain(`It was partly down in ${environment} from`);
+  const other = environment === 'staging' ? 'production' : 'staging';
+  expect((await stage.why('pay', { environment })).summary).toMatch(
+    `pay is up in ${environment}: 2 instances are serving. It was partly down from`,
+  );
+  expect(await stage.why('pay', { environment: other })).not.toHaveProperty('began_at');
+  expect(await stage.why('pay')).toMatchObject({ environment: 'production' });
 });

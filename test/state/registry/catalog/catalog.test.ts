@@ -621,14 +621,15 @@ describe('a catalog', () => {
         metadata: 'owner' in metadata ? metadata : undefined,
       };
       const { services, total } = inOneGo(world.catalog.summaries(conditions, 1_000, ''));
-      const all = [...world.catalog.all()];
-      const parts = summariesOf(all.filter((each) => matches(each, { environment })));
-      const counted = summaries.map((whole) => {
-        const part = parts.find(({ name }) => name === whole.name) ?? whole;
-        const { interfaces, owners, tags, dependencies, dependents } = whole;
-        return { ...part, interfaces, owners, tags, dependencies, dependents };
-      });
-      expect(services).toEqual(counted.filter((service) => meetsConditions(service, conditions, all)));
+      const all = [...world.catalog.all()].filter(
+        ({ registration }) => !environment || (registration.metadata.environment ?? 'production') === environment,
+      );
+      const counted = summariesOf(all).map((part) => ({
+        ...part,
+        dependents: summaries.find(({ name }) => name === part.name)?.dependents ?? 0,
+      }));
+      const others = { ...conditions, environment: undefined };
+      expect(services).toEqual(counted.filter((service) => meetsConditions(service, others, all)));
       expect(total).toBe(services.length);
     }
   });

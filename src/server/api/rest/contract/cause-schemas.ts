@@ -62,6 +62,7 @@ export const causeSchemas = {
   }).describe('An event of the registry itself, such as a change of the leader.'),
   Explanation: fieldsOf<Explanation>()({
     service: serviceName.describe('Name of the service.'),
+    environment: z.string().optional().describe('The environment that the explanation is about.'),
     summary: z.string().describe('The answer in sentences. It also says so if no cause was recorded.'),
     began_at: timestamp.optional().describe('When the outage began. Absent without an outage, or if that is unknown.'),
     ended_at: timestamp.optional().describe('When the outage ended. Absent while it lasts.'),

@@ -248,8 +248,8 @@ export const getDependencyGraph = {
   prefixes: ['/v1'],
   summary: 'Get the dependency graph',
   description:
-    'Returns the dependencies of all services, missing services, cycles, and the order in which to start them.',
-  query: ['consistency'],
+    'Returns the dependencies of all services, missing services, cycles, and the order in which to start them. With environment, it has the services as the callers in that environment find them.',
+  query: ['environment', 'consistency'],
   responses: readResponses('The graph.', 'DependencyGraph'),
 } as const satisfies ApiEndpoint;
 
@@ -261,7 +261,7 @@ export const getDependencies = {
   path: '/services/{name}/dependencies',
   summary: 'List the dependencies of a service',
   description: 'Returns the status of each dependency, and whether all of them are up.',
-  query: ['consistency', 'transitive'],
+  query: ['environment', 'consistency', 'transitive'],
   responses: readResponses('The dependencies.', 'Dependencies'),
   errors: ['service_not_found'],
   example: { transitive: true },
@@ -284,8 +284,8 @@ export const getOverview = {
   prefixes: ['/v1'],
   summary: 'Get what needs attention',
   description:
-    'Returns how many services and instances are registered, and the services that need attention, worst first. With long polling, it responds at most once a second.',
-  query: ['consistency', ...longPollParameters],
+    'Returns how many services and instances are registered, and the services that need attention, worst first. With long polling, it responds at most once a second. With environment, it covers only that environment, and the services that it borrows or shares.',
+  query: ['environment', 'consistency', ...longPollParameters],
   responses: readResponses('The overview.', 'Overview'),
   errors: ['rate_limit_exceeded'],
 } as const satisfies ApiEndpoint;

@@ -5,6 +5,7 @@ import type { NotChecked } from '../../../../../shared/model/checks/not-checked.
 import { type NodeProblem, nodeProblemKinds } from '../../../../../shared/model/nodes/node-problems.ts';
 import type {
   DrainedNode,
+  EnvironmentState,
   FailedRegion,
   MinimumNote,
   Overview,
@@ -14,6 +15,7 @@ import type {
 } from '../../../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../../../shared/model/service.ts';
 import {
+  environmentName,
   instanceId,
   longEnvironmentName,
   serviceName,
@@ -116,6 +118,20 @@ const problem = fieldsOf<Problem>()({
 }).describe('A service that needs attention.');
 
 export const overview = fieldsOf<Overview>()({
+  environment: environmentName
+    .optional()
+    .describe('The environment that the query has named. Absent if it has named none.'),
+  environments: z
+    .array(
+      fieldsOf<EnvironmentState>()({
+        environment: environmentName,
+        problems: count.describe('Number of its own services that are in trouble.'),
+      }),
+    )
+    .optional()
+    .describe(
+      'Each environment and preview that has an instance or a problem, whatever the query has named. Absent if there is none.',
+    ),
   at: timestamp.describe('Time of this overview, by the clock of the leader.'),
   services: count.describe('Number of services that have an instance.'),
   services_missing: count.describe(
