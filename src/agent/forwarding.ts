@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Endpoint } from '../shared/replicated/endpoints.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
 import { Failover } from './forward/failover.ts';
-import { Forwarder } from './forward/forwarder.ts';
+import { Forwarder, type ForwarderOptions } from './forward/forwarder.ts';
 import { FoundMembersFile, foundMembersPath } from './forward/found-members.ts';
 import { MemberPool, type PoolOptions } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
@@ -22,6 +22,7 @@ export interface ForwardingOptions extends Pick<PoolOptions, 'urls' | 'ca' | 'fa
   readonly agentToken: () => string | undefined;
   readonly dnsSettings: DnsResolverOptions['settings'];
   readonly limits?: DnsResolverOptions['limits'];
+  readonly serviceDefaults?: ForwarderOptions['serviceDefaults'];
   readonly wallMs: () => number;
 }
 
@@ -61,7 +62,7 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
     wallMs,
     store: memoryStoreAt(join(dataDirectory, 'answers'), environment),
   });
-  const ofHttp = { ...shared, nodeName, environment: options.environment };
+  const ofHttp = { ...shared, nodeName, environment: options.environment, serviceDefaults: options.serviceDefaults };
   return {
     link: ownLink(failover, agentToken),
     http: new Forwarder(ofHttp),

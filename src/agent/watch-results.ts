@@ -9,8 +9,8 @@ import type { ConfiguredWatch } from './config/agent-config.ts';
  * @param before the JSON of the previous result
  */
 export function hasChanged(type: ConfiguredWatch['type'], before: string | undefined, now: string): boolean {
-  if (before === undefined || before === now || type !== 'service') return before !== now;
-  const [earlier, later] = [splitOutputs(before), splitOutputs(now)];
+  if (before === undefined || before === now || (type !== 'service' && type !== 'checks')) return before !== now;
+  const [earlier, later] = [splitOutputs(entriesIn(type, before)), splitOutputs(entriesIn(type, now))];
   const isNewOutput = (output: unknown, position: number) =>
     output !== earlier.outputs[position] && isOfResult(output) && isOfResult(earlier.outputs[position]);
   return earlier.rest !== later.rest || later.outputs.some(isNewOutput);
@@ -31,9 +31,15 @@ interface HealthEntry {
   readonly Checks?: readonly (Indexed & { readonly Output?: string })[];
 }
 
+function entriesIn(type: 'service' | 'checks', json: string): readonly HealthEntry[] {
+  return type === 'checks' ? [{ Checks: JSON.parse(json) }] : JSON.parse(json);
+}
+
 /** Returns the outputs of all checks, and the JSON of everything else except the indexes. */
-function splitOutputs(json: string): { readonly outputs: readonly unknown[]; readonly rest: string } {
-  const entries: readonly HealthEntry[] = JSON.parse(json);
+function splitOutputs(entries: readonly HealthEntry[]): {
+  readonly outputs: readonly unknown[];
+  readonly rest: string;
+} {
   const omitted = { CreateIndex: undefined, ModifyIndex: undefined, Output: undefined };
   const parts = entries.map(({ Node, Service, Checks = [] }) => [Node, Service, ...Checks]);
   return {

@@ -41,7 +41,11 @@ export class ScriptedEngine implements Engine {
 
   emit(ID: string, Action: string, details: Labels = {}): void {
     const Attributes = { ...this.containers.get(ID)?.Config?.Labels, ...details };
-    if (!this.losesEvents) this.#events?.write({ Type: 'container', Action, Actor: { ID, Attributes } });
+    this.send({ Type: 'container', Action, Actor: { ID, Attributes } });
+  }
+
+  send(event: EngineEvent): void {
+    if (!this.losesEvents) this.#events?.write(event);
   }
 
   async list(): Promise<readonly ListedContainer[]> {

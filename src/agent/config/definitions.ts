@@ -25,9 +25,9 @@ import { type ConfigFile, errorAt, placeText } from './config-file.ts';
 import { isOff } from './settings.ts';
 
 /** The kinds of checks that Consul has and the agent does not, by the field that selects each kind. */
-const unsupportedKinds = ['docker_container_id', 'alias_service', 'alias_node', 'udp', 'h2ping', 'os_service'];
+const unsupportedKinds = ['docker_container_id', 'alias_service', 'alias_node', 'udp', 'os_service'];
 
-const kindFields = { ttl: 'ttl', http: 'http', tcp: 'tcp', grpc: 'grpc', script: 'args' } as const;
+const kindFields = { ttl: 'ttl', http: 'http', tcp: 'tcp', grpc: 'grpc', h2ping: 'h2ping', script: 'args' } as const;
 
 /** Returns the kind of a valid check, such as `http` or `script`. */
 export function kindOfCheck(body: Written): string {
@@ -221,7 +221,7 @@ export class Definitions {
   /** @returns whether the kind of the check is not supported */
   #reportKind({ file, line, unsupported }: Check, consequence: string): boolean {
     if (!unsupported) return false;
-    const text = `${consequence}, because the agent has no checks with ${unsupported}. Use http, tcp, grpc, ttl or args.`;
+    const text = `${consequence}, because the agent has no checks with ${unsupported}. Use http, tcp, grpc, h2ping, ttl or args.`;
     this.notSupported.push({ file, line, text });
     return true;
   }
@@ -236,7 +236,7 @@ function validCheckBody(given: Written): Written {
   const rest = without(given, ['args', 'scriptargs']);
   if (Args.length > 0) {
     if (kindOfCheck(rest) !== '')
-      throw invalid('A check with args cannot also have http, tcp, grpc or ttl. Write two checks.');
+      throw invalid('A check with args cannot also have http, tcp, grpc, h2ping or ttl. Write two checks.');
     if (fields.seconds('interval') === 0) throw invalid('A check with args needs an interval, such as "10s".');
   }
   // The other fields of a script check have the same rules as those of a TCP check.
@@ -249,7 +249,7 @@ function validCheckBody(given: Written): Written {
   if (type === 'http' && !(/^https?:\/\//i.test(target) && parseUrl(target))) {
     throw invalid('The field http must be a URL such as "http://localhost:8080/health".');
   }
-  if ((type === 'tcp' || type === 'grpc') && !/^[^/]+:\d+(\/|$)/.test(target)) {
+  if (['tcp', 'grpc', 'h2ping'].includes(type) && !/^[^/]+:\d+(\/|$)/.test(target)) {
     throw invalid(`The field ${type} must be a host and a port, such as "localhost:5432".`);
   }
   return Args.length > 0 ? { ...rest, Args } : rest;

@@ -70,11 +70,12 @@ function listenerText(name: string, addresses: readonly string[], port: number |
     : `${name} on ${formatList(addresses.map((host) => endpointText({ host, port })))}`;
 }
 
-function defaultsLine({ name, check, meta, oneIdPerAddress }: ServiceDefault): string {
+function defaultsLine({ name, check, meta, oneIdPerAddress, hideFailed }: ServiceDefault): string {
   const parts = [
     ...(check ? [`check ${check.type}`] : []),
     ...Object.keys(meta).map((key) => `meta.${key}`),
     ...(oneIdPerAddress === undefined ? [] : [`one_id_per_address = ${oneIdPerAddress}`]),
+    ...(hideFailed === undefined ? [] : [`hide_failed = ${hideFailed}`]),
   ];
   return `Defaults for ${name}: ${parts.join(', ') || 'none'}`;
 }

@@ -11,7 +11,7 @@ import type { DefaultCheck, Remark, ServiceDefault } from './agent-config.ts';
 import type { ConfigFile } from './config-file.ts';
 import { located } from './definitions.ts';
 
-const entryFields = ['name', 'check', 'meta', 'one_id_per_address'];
+const entryFields = ['name', 'check', 'meta', 'one_id_per_address', 'hide_failed'];
 
 const probeFields = [
   'type',
@@ -30,6 +30,7 @@ const fieldsOfType: Readonly<Record<DefaultCheck['type'], readonly string[]>> = 
   http: requestFields,
   https: requestFields,
   grpc: [...requestFields, 'grpc_use_tls'],
+  h2ping: [...probeFields, 'tls_skip_verify', 'tls_server_name', 'h2ping_use_tls'],
   none: ['type'],
 };
 
@@ -45,12 +46,14 @@ export function parseServiceDefaults(file: ConfigFile, warnings: Remark[]): read
     if (second) throw file.mistake('An entry of service_defaults can have only one check', second);
     const name = located(file, entry, () => parseName(fields));
     const oneIdPerAddress = located(file, entry, () => fields.flag('one_id_per_address'));
+    const hideFailed = located(file, entry, () => fields.flag('hide_failed'));
     const meta = parseBlocks(file, entry, 'meta').flatMap((block) => parseDefaultMeta(file, block, warnings));
     return {
       name,
       meta: located(file, entry, () => parseMeta(Object.fromEntries(meta), 'meta')),
       ...(check && { check: parseDefaultCheck(file, check) }),
       ...(fields.isSet('one_id_per_address') && { oneIdPerAddress }),
+      ...(fields.isSet('hide_failed') && { hideFailed }),
     };
   });
 }
@@ -100,7 +103,7 @@ function parseDefaultMeta(file: ConfigFile, block: Written, warnings: Remark[]):
 function parseDefaultCheck(file: ConfigFile, block: Written): DefaultCheck {
   const type = valueIn(block, 'type');
   if (!isCheckType(type))
-    throw file.mistake('service_defaults.check.type must be tcp, http, https, grpc or none', block, 'type');
+    throw file.mistake('service_defaults.check.type must be tcp, http, https, grpc, h2ping or none', block, 'type');
   refuseOtherFields(file, block, fieldsOfType[type], `A check of the type ${type} in service_defaults`);
   const check = { ...block, type };
   if (type === 'none') return check;
@@ -109,6 +112,9 @@ function parseDefaultCheck(file: ConfigFile, block: Written): DefaultCheck {
     if (!/^(\/[!-~]*)?$/.test(fields.text('path')))
       throw invalid('service_defaults.check.path must begin with "/", and have only ASCII characters without spaces.');
     if (fields.seconds('interval') === 0) throw invalid('service_defaults.check.interval must be set, such as "5s".');
+    // A wrong guess would fail every healthy instance of the service.
+    if (type === 'h2ping' && !fields.isSet('h2ping_use_tls'))
+      throw invalid('service_defaults.check.h2ping_use_tls must be set: true if the service uses TLS, or else false.');
     readDefaultCheck(check, 'example', { host: 'localhost', port: 1 });
   });
   return check;

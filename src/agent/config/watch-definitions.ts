@@ -10,11 +10,14 @@ const commonFields = ['type', 'args', 'handler', 'handler_type', 'token', 'datac
 const fieldsOfType: Readonly<Record<ConfiguredWatch['type'], readonly string[]>> = {
   service: ['service', 'tag', 'passingonly', 'filter'],
   services: ['filter'],
+  checks: ['service', 'state', 'filter'],
   key: ['key'],
   keyprefix: ['prefix'],
 };
 
-const unsupportedTypes = ['nodes', 'checks', 'event', 'connect_roots', 'connect_leaf', 'agent_service'];
+const checkStates = ['any', 'passing', 'warning', 'critical'];
+
+const unsupportedTypes = ['nodes', 'event', 'connect_roots', 'connect_leaf', 'agent_service'];
 
 /** Returns the watches of a file that the agent can run, and adds the others to `notSupported`. @throws ConfigError */
 export function parseWatches(file: ConfigFile, notSupported: Remark[]): readonly ConfiguredWatch[] {
@@ -25,7 +28,7 @@ export function parseWatches(file: ConfigFile, notSupported: Remark[]): readonly
       notSupported.push({ ...place, text: `This watch is not run. ${reason}` });
       return [];
     };
-    const types = 'service, services, key or keyprefix';
+    const types = 'service, services, checks, key or keyprefix';
     if (unsupportedTypes.includes(type)) return skipped(`Its type is ${type}, and not ${types}.`);
     if (!isWatchType(type)) throw file.mistake(`The type of a watch must be ${types}`, written, 'type');
     if (textIn(written, 'handlertype') === 'http')
@@ -56,6 +59,14 @@ function parseArgs(fields: Fields): readonly string[] {
   return fields.has('args') ? fields.texts('args') : ['/bin/sh', '-c', fields.text('handler')];
 }
 
+function parseState(fields: Fields): string {
+  if (fields.has('service') && fields.has('state'))
+    throw invalid('A watch of checks cannot have both service and state. Remove one, or use filter.');
+  const state = fields.text('state') || 'any';
+  if (checkStates.includes(state)) return state;
+  throw invalid(`The state of a watch must be one of ${checkStates.join(', ')}.`);
+}
+
 function buildPath(type: ConfiguredWatch['type'], fields: Fields, written: Written): string {
   const required = (name: string) => {
     if (!fields.has(name)) throw invalid(`This watch needs the field ${name}.`);
@@ -66,9 +77,11 @@ function buildPath(type: ConfiguredWatch['type'], fields: Fields, written: Writt
       .map((part) => encodeURIComponent(part))
       .join('/');
   };
+  const state = type === 'checks' && parseState(fields);
   const path = {
     service: () => `/v1/health/service/${required('service')}`,
     services: () => '/v1/catalog/services',
+    checks: () => (fields.has('service') ? `/v1/health/checks/${required('service')}` : `/v1/health/state/${state}`),
     key: () => `/v1/kv/${required('key')}`,
     keyprefix: () => `/v1/kv/${required('prefix')}`,
   }[type]();
@@ -76,7 +89,8 @@ function buildPath(type: ConfiguredWatch['type'], fields: Fields, written: Writt
   if (type === 'keyprefix') query.set('recurse', '');
   const tags = typeof valueIn(written, 'tag') === 'string' ? [fields.text('tag')] : fields.texts('tag');
   for (const tag of tags) if (tag !== '') query.append('tag', tag);
-  if (fields.flag('passingonly')) query.set('passing', '1');
+  // A handler can report failures, so it gets the failed instances in spite of `hide_failed`.
+  if (type === 'service') query.set('passing', fields.flag('passingonly') ? '1' : 'false');
   if (fields.flag('stale')) query.set('stale', '');
   if (fields.has('filter')) query.set('filter', fields.text('filter'));
   if (fields.has('datacenter')) query.set('dc', fields.text('datacenter'));

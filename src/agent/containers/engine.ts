@@ -69,7 +69,7 @@ export interface InspectedContainer {
 
 export interface EngineEvent {
   readonly Type?: string;
-  /** Such as `start`, `kill`, `die`, `oom` or `health_status: healthy`. */
+  /** Such as `start`, `kill`, `die`, `oom` or `health_status: healthy`. A network has `connect` and `disconnect`. */
   readonly Action?: string;
   /** The attributes are the container's labels, and details such as `name`, `signal` and `exitCode`. */
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Labels | null };

@@ -18,7 +18,8 @@ const memoryMs = 10_000;
 const inspectionMs = 500;
 
 /** After these events, an inspection shows the new state. */
-const changes = /^(create|start|restart|stop|die|died|pause|unpause|rename|destroy|remove|health_status)\b/;
+const changes =
+  /^(create|start|restart|stop|die|died|pause|unpause|rename|destroy|remove|health_status|connect|disconnect)\b/;
 
 export interface ContainerParts {
   readonly facilities: Facilities;

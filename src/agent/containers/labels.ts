@@ -7,13 +7,23 @@ import { metaProblems } from '../../shared/consul/mapping.ts';
 import { environmentIn, environmentKey } from '../../shared/replicated/consul/meta.ts';
 import { environmentProblem, isFurther, longName } from '../../shared/replicated/environment-names.ts';
 import type { InspectedContainer } from './engine.ts';
-import { itemsIn, type Label, parsePort, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
+import { itemsIn, type Label, parsePort, type Wish, type WishedCheck, type WishedPort, wrongLabel } from './wishes.ts';
 
 export const labelPrefix = 'manifest.';
 
 /** Each of these labels sets the entry of `Meta` that has its name. */
 const metaLabels = ['version', 'environment', 'min_up', 'dependencies'] as const;
-const plainLabels = ['service', 'port', 'tags', ...metaLabels, 'network', 'address', 'check.http', 'ignore'] as const;
+const plainLabels = [
+  'service',
+  'port',
+  'tags',
+  ...metaLabels,
+  'network',
+  'address',
+  'check.http',
+  'check.h2ping',
+  'ignore',
+] as const;
 
 /** The first of these interfaces that a container has gives the port for DNS and Consul's API. */
 const mainTypes = ['REST', 'TCP', 'gRPC'];
@@ -69,15 +79,17 @@ export function withSharedLabels(wish: Wish, container: InspectedContainer): Wis
   const tags = [...wish.tags, ...itemsIn(labelOf(container, 'tags')?.value)];
   const hasVersionTag = tags.some((tag) => tag.startsWith('version='));
   const version = !hasVersionTag && semver.valid(container.Config?.Image?.split('@')[0]?.split(':').slice(1).at(-1));
-  const check = labelOf(container, 'check.http');
   const meta: Wish['meta'] = { ...(version && { version }), ...wish.meta, ...Object.fromEntries(entries) };
-  const scheme = meta.secure === 'true' ? 'https' : 'http';
-  return {
-    ...wish,
-    tags,
-    meta,
-    checks: check ? [{ label: check, scheme }] : wish.checks,
-  };
+  const checks = labelledChecks(container, wish.ports, meta);
+  return { ...wish, tags, meta, checks: checks.length > 0 ? checks : wish.checks };
+}
+
+function labelledChecks(container: InspectedContainer, ports: Wish['ports'], meta: Wish['meta']): WishedCheck[] {
+  const [http, ping] = [labelOf(container, 'check.http'), labelOf(container, 'check.h2ping')];
+  const checks: WishedCheck[] = [];
+  if (http) checks.push({ label: http, scheme: meta.secure === 'true' ? 'https' : 'http' });
+  if (ping) checks.push({ label: ping, scheme: 'h2ping', port: ports.find(({ type }) => type === 'gRPC')?.port });
+  return checks;
 }
 
 const metaRules: ReadonlyMap<string, string> = new Map([

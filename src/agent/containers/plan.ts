@@ -174,7 +174,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
     ? []
     : composeDependencies(container, namesOf).filter((each) => each !== name);
   const checks = (hasEnded ? [] : wish.checks).map((check) =>
-    planCheck(check, main ? probeTargetOf(container, main.port, nodeAddress) : null),
+    planCheck(check, main ? probeTargetOf(container, check.port ?? main.port, nodeAddress) : null),
   );
   const body = {
     ID: id,
@@ -212,6 +212,12 @@ function planCheck(
   if (!target) throw wrongLabel(label, 'needs a port that the agent can reach. Publish one, or set manifest.port.');
   const times = { Interval: interval, ...(timeout && { Timeout: timeout }) };
   if (scheme === 'tcp') return { TCP: endpointText(target), ...times };
+  if (scheme === 'h2ping') {
+    if (!/^(plaintext|tls)$/i.test(label.value))
+      throw wrongLabel(label, 'must be plaintext, or tls if the port uses TLS.');
+    // No certificate names the changing address of a container, and a ping sends nothing that needs protection.
+    return { H2PING: endpointText(target), H2PingUseTLS: /^tls$/i.test(label.value), TLSSkipVerify: true, ...times };
+  }
   if (!/^\/[!-~]*$/.test(label.value)) throw wrongLabel(label, 'must be a path such as /health.');
   // A redirect would lead the probe away from the container.
   return {

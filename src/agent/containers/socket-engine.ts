@@ -15,7 +15,7 @@ export interface SocketEngineOptions {
 
 const maxResponseBytes = 16 * 1_024 * 1_024;
 const maxEventCharacters = 1_024 * 1_024;
-const eventsPath = `/events?filters=${encodeURIComponent('{"type":["container"]}')}`;
+const eventsPath = `/events?filters=${encodeURIComponent('{"type":["container","network"]}')}`;
 
 const hints: Readonly<Record<string, string>> = {
   ENOENT: 'The socket does not exist. Start the engine, or correct --containers.',

@@ -18,7 +18,9 @@ export interface WishedPort {
 
 export interface WishedCheck {
   readonly label: Label;
-  readonly scheme: 'http' | 'https' | 'tcp';
+  readonly scheme: 'http' | 'https' | 'tcp' | 'h2ping';
+  /** The port inside the container. The default is the main port. */
+  readonly port?: number | undefined;
   readonly interval?: string | undefined;
   readonly timeout?: string | undefined;
   readonly skipsVerification?: boolean;

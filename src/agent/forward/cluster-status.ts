@@ -8,6 +8,7 @@ import type { Environment } from '../../shared/replicated/records.ts';
 import { parseObject } from '../json.ts';
 import type { HostRequest } from './forwarder.ts';
 import type { Reply } from './member-connection.ts';
+import { readWhole } from './whole-replies.ts';
 
 export function isClusterStatus({ method, kind }: HostRequest): boolean {
   return method === 'GET' && kind.path === '/v1/cluster';
@@ -16,7 +17,9 @@ export function isClusterStatus({ method, kind }: HostRequest): boolean {
 /** @param reply must not be compressed */
 export async function withAgentEnvironment(reply: Reply, environment: Environment): Promise<Reply> {
   if (reply.status !== 200) return reply;
-  const status = parseObject(Buffer.concat([reply.body, ...((await reply.rest?.toArray()) ?? [])]));
-  const { 'content-length': _, ...headers } = reply.headers;
-  return { status: 200, headers, body: Buffer.from(JSON.stringify({ ...status, agent_environment: environment })) };
+  const whole = await readWhole(reply);
+  return {
+    ...whole,
+    body: Buffer.from(JSON.stringify({ ...parseObject(whole.body), agent_environment: environment })),
+  };
 }

@@ -6,17 +6,20 @@ import { tlsQuestion } from '../../client/calls/plaintext-guard.ts';
 import { environmentHeader, forwardingNodeHeader, lentTokenHeader } from '../../shared/listeners/agent-protocol.ts';
 import { hostedParameter } from '../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import type { ServiceDefault } from '../config/agent-config.ts';
 import type { HostEnvironment } from '../host-environment.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { fromMemory, hasIndexOf, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
 import type { Question } from '../memory/questions.ts';
 import { isClusterStatus, withAgentEnvironment } from './cluster-status.ts';
+import { sendHidingFailed } from './failed-instances.ts';
 import { type Failover, OutageError, type Plan } from './failover.ts';
 import { LockGuard, unconfirmedMs } from './lock-guard.ts';
 import { bearer, type Reply } from './member-connection.ts';
 import type { MemberPool } from './member-pool.ts';
 import { withHostEnvironment } from './registrations.ts';
 import { type RequestKind, withParameter } from './request-kinds.ts';
+import { uncompressed } from './whole-replies.ts';
 
 /** A request of a program to the agent. Its `Host` and `Origin` have been checked. */
 export interface HostRequest {
@@ -44,6 +47,7 @@ export interface ForwarderOptions {
   readonly environment?: HostEnvironment | undefined;
   /** Returns the token for requests that have none. */
   readonly defaultToken: () => string | undefined;
+  readonly serviceDefaults?: (() => readonly ServiceDefault[]) | undefined;
 }
 
 /** A request outlasts an election, and then fails. Members remember an idempotency key for much longer. */
@@ -62,14 +66,20 @@ const bufferBytes = 64 * 1024;
 export class Forwarder {
   readonly #options: ForwarderOptions;
   readonly #guard: LockGuard;
+  readonly #serviceDefaults: () => readonly ServiceDefault[];
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
     this.#guard = new LockGuard(options.pool, options.facilities);
+    this.#serviceDefaults = options.serviceDefaults ?? (() => []);
   }
 
   /** @throws RegistryError `service_unavailable`, `outcome_unknown`, or `validation_error` for a registration */
-  async forward(request: HostRequest): Promise<Reply> {
+  forward(request: HostRequest): Promise<Reply> {
+    return sendHidingFailed(request, this.#serviceDefaults, (sent) => this.#forward(sent));
+  }
+
+  async #forward(request: HostRequest): Promise<Reply> {
     const { kind } = request;
     try {
       if (kind.isRead && kind.isForKeys && !kind.query.has('stale')) return await this.#readKeys(request);
@@ -94,7 +104,7 @@ export class Forwarder {
         'A container can only read the registry through the host agent. Register it with the label manifest.service, and send other requests to the members.';
       throw new RegistryError('forbidden', message);
     }
-    return this.#pass(request).catch((error: unknown) => {
+    return sendHidingFailed(request, this.#serviceDefaults, (sent) => this.#pass(sent)).catch((error: unknown) => {
       throw error instanceof OutageError ? new RegistryError('service_unavailable', error.message) : error;
     });
   }
@@ -106,8 +116,7 @@ export class Forwarder {
     const { failover, environment: { ofServices } = {} } = this.#options;
     if (!ofServices) return failover.send(this.#planOf(request));
     if (!isClusterStatus(request)) return failover.send(this.#planOf(withHostEnvironment(request, ofServices)));
-    const { 'accept-encoding': _, ...headers } = request.headers;
-    return withAgentEnvironment(await failover.send(this.#planOf({ ...request, headers })), ofServices);
+    return withAgentEnvironment(await failover.send(this.#planOf(uncompressed(request))), ofServices);
   }
 
   #planOf({ method, target, kind, headers, body, token, isFromOwnPage, signal }: HostRequest): Plan {

@@ -22,7 +22,9 @@ export function httpQuestionOf(method: string, kind: RequestKind, token: string 
     ? consulReads.test(path) && !query.has('consistent')
     : ownReads.test(path) && !path.endsWith('/watchers') && query.getAll('consistency').join() === 'stale';
   if (method !== 'GET' || !isAllowed) return null;
-  const kept = [...query].filter(([name]) => !omitted.has(name));
+  // The members treat `passing=false` like a missing parameter. Only `hide_failed` tells them apart, after the memory.
+  const wantsAll = query.getAll('passing').join() === 'false';
+  const kept = [...query].filter(([name]) => !omitted.has(name) && !(name === 'passing' && wantsAll));
   if (kept.flat().some(namesLeader)) return null;
   const search = new URLSearchParams(kept);
   search.sort();

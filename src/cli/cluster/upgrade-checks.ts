@@ -150,7 +150,10 @@ async function findDefaults({ services, environments }: Fleet, api: ConsulApi): 
     );
     if (!service) continue;
     const isFound = async (query: string) => {
-      const found = await api.read(`/v1/health/service/${encodeURIComponent(service.consulName)}?${query}`, entries);
+      const found = await api.read(
+        `/v1/health/service/${encodeURIComponent(service.consulName)}?passing=false&${query}`,
+        entries,
+      );
       return found?.some(({ Service }) => Service.Tags?.includes(environment)) ?? false;
     };
     // Consul's API omits an instance without an address, whatever the default is.

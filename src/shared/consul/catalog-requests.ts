@@ -9,6 +9,7 @@ import {
   parseCheckDefinition,
   parseMeta,
   parseServiceDefinition,
+  probeFields,
   refuseUnspecifiedAddress,
 } from './definitions.ts';
 import type { ExternalNode } from './external-nodes.ts';
@@ -104,9 +105,9 @@ function parseCatalogCheck(fields: Fields, agent: string): CatalogCheck {
   if (id === '') throw invalid('Missing check name. Set CheckID or Name.');
   if (node !== '' && node.toLowerCase() !== agent) throw invalid("Invalid check: Node must be the request's Node.");
   const probe = fields.object('Definition', known.catalogProbeFields);
-  if (!['HTTP', 'TCP', 'GRPC', 'TTL'].some((kind) => probe.has(kind))) {
+  if (![...probeFields, 'TTL'].some((kind) => probe.has(kind))) {
     throw invalid(
-      'Invalid check: Manifest keeps no status that nothing checks. Set Definition with Interval and one of HTTP, TCP and GRPC, or omit the check.',
+      'Invalid check: Manifest keeps no status that nothing checks. Set Definition with Interval and one of HTTP, TCP, GRPC and H2PING, or omit the check.',
     );
   }
   const definition = parseCheckDefinition(probe, id, name, fields);
@@ -124,6 +125,7 @@ function shownDefinition(probe: Fields, { check }: CheckDefinition): CheckDefini
     ...times.map((name) => [name, durationText(probe.seconds(name))]),
     ...['Method', 'TLSServerName'].map((name) => [name, probe.text(name)]),
     ...['TLSSkipVerify', 'GRPCUseTLS', 'DisableRedirects'].map((name) => [name, probe.flag(name)]),
+    ['H2PingUseTLS', check.type === 'h2ping' && check.tls],
   ];
   return Object.fromEntries(entries.filter(([, value]) => value));
 }
@@ -132,7 +134,9 @@ function shownDefinition(probe: Fields, { check }: CheckDefinition): CheckDefini
 function asNodeCheck({ definition }: CatalogCheck): CheckDefinition {
   const { remove_after: _removal, ...check } = definition.check;
   if (check.type === 'ttl')
-    throw invalid('Invalid check: an external node has no agent that could renew a TTL. Use HTTP, TCP or GRPC.');
+    throw invalid(
+      'Invalid check: an external node has no agent that could renew a TTL. Use HTTP, TCP, GRPC or H2PING.',
+    );
   if (check.id === agentCheckId) throw invalid(`Invalid check: "${agentCheckId}" is reserved. Choose another CheckID.`);
   return { ...definition, check, ofNode: true };
 }

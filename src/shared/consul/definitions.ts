@@ -27,6 +27,9 @@ const minRemovalSeconds = 60;
 const defaultTimeoutSeconds = 10;
 const maxIdCharacters = 256;
 
+/** Each of these fields has the target of a probe. As in Consul, the first one that is set decides the kind of the check. */
+export const probeFields = ['HTTP', 'TCP', 'GRPC', 'H2PING'] as const;
+
 const unsupportedChecks = [
   'Args',
   'ScriptArgs',
@@ -35,7 +38,6 @@ const unsupportedChecks = [
   'AliasService',
   'AliasNode',
   'UDP',
-  'H2PING',
   'OSService',
 ];
 
@@ -201,7 +203,7 @@ function parseWeights(fields: Fields, areGiven: boolean): ConsulService['weights
 /** @param outer has `Notes` and `Status`, which the catalog keeps outside the definition of the probe */
 export function parseCheckDefinition(fields: Fields, id: string, name: string, outer = fields): CheckDefinition {
   const unsupported = unsupportedChecks.find((field) => fields.has(field));
-  if (unsupported) throw invalid(`Invalid check: ${unsupported} is not supported. Use HTTP, TCP, GRPC or TTL.`);
+  if (unsupported) throw invalid(`Invalid check: ${unsupported} is not supported. Use HTTP, TCP, GRPC, H2PING or TTL.`);
   const removal = fields.seconds('DeregisterCriticalServiceAfter');
   const check = {
     ...parseProbe(fields),
@@ -213,10 +215,11 @@ export function parseCheckDefinition(fields: Fields, id: string, name: string, o
 
 function parseProbe(fields: Fields): CheckBody {
   const [ttl, every] = [fields.seconds('TTL'), fields.seconds('Interval')];
-  const kind = (['HTTP', 'TCP', 'GRPC'] as const).find((field) => fields.has(field));
+  const kind = probeFields.find((field) => fields.has(field));
   if (every > 0 && ttl > 0) throw invalid('Invalid check: Interval and TTL cannot both be specified.');
   if (ttl > 0 && !kind) return { type: 'ttl', timeout: ttl };
-  if (!kind || every === 0) throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP and GRPC.');
+  if (!kind || every === 0)
+    throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP, GRPC and H2PING.');
   const interval = Math.max(1, every);
   const timeout = Math.min(fields.seconds('Timeout') || defaultTimeoutSeconds, maxTtlSeconds);
   const target = respellTarget(fields.text(kind));
@@ -227,6 +230,10 @@ function parseProbe(fields: Fields): CheckBody {
     tls_server_name: fields.text('TLSServerName') || undefined,
   };
   if (kind === 'GRPC') return { type: 'grpc', ...probe, tls: fields.flag('GRPCUseTLS'), ...tls };
+  if (kind === 'H2PING') {
+    // Unlike a gRPC check, a ping uses TLS by default in Consul.
+    return { type: 'h2ping', ...probe, tls: !fields.isSet('H2PingUseTLS') || fields.flag('H2PingUseTLS'), ...tls };
+  }
   const request = {
     method: fields.text('Method') || undefined,
     body: fields.text('Body') || undefined,

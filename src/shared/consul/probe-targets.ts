@@ -13,7 +13,7 @@ const targetParts = /^(https?:\/\/(?:[^/?#]*@)?)?([^/?#]*)(.*)$/is;
 const hostAndPort = /^(?:\[([^[\]]*)\]|([^[\]]*?))(?::(\+?\d*))?$/;
 
 /**
- * Returns the target of an HTTP, TCP or gRPC check in its usual spelling, such as `http://10.0.0.5:80/` for
+ * Returns the target of a check in its usual spelling, such as `http://10.0.0.5:80/` for
  * `http://[10.0.0.5]:80/`. A target that Manifest can read already stays as it is, because a changed target would restart
  * a stored check. So does a target that is invalid in any spelling, which the validation then refuses.
  */

@@ -4,6 +4,7 @@ import type { Check, CheckType, ProbedType } from '../replicated/checks/checks.t
 import { type Endpoint, endpointOf, endpointText } from '../replicated/endpoints.ts';
 import { Attempt, ProbeEnd } from './attempt.ts';
 import { probeGrpc } from './grpc-probe.ts';
+import { probeH2Ping } from './h2ping-probe.ts';
 import { type ProbeOptions, probeHttp } from './http-probe.ts';
 import { probeMcp } from './mcp-probe.ts';
 import { LookupError, NameLookups, type Resolver } from './name-lookups.ts';
@@ -29,6 +30,7 @@ const protocols: Readonly<Record<ProbedType, Protocol> & Partial<Record<CheckTyp
   http: probeHttp,
   mcp: probeMcp,
   grpc: probeGrpc,
+  h2ping: probeH2Ping,
   tcp: (_check, attempt) =>
     new Promise((resolve, fail) => {
       const passed = () => resolve({ status: 'passing', output: 'Connected' });

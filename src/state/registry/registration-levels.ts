@@ -9,6 +9,7 @@ export function levelOfRegistration(registration: Registration): number {
   let level = consul?.hosted ? levelFor.hostedInstances : fields.name.level;
   if (consul?.external || consul?.checks?.some(({ shown }) => shown)) level = levelFor.externalNodes;
   if (registration.origin?.explicit) level = levelFor.explicitTargets;
+  if (consul?.checks?.some(({ kind }) => kind === 'h2ping')) level = Math.max(level, levelFor.pingChecks);
   for (const name of optionalStoredFields) {
     if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
   }
@@ -17,5 +18,6 @@ export function levelOfRegistration(registration: Registration): number {
 
 function levelOfCheck(check: Check): number {
   const levels = (Object.keys(check) as (keyof Check)[]).map((name) => levelOfCheckField[name]);
+  if (check.type === 'h2ping') levels.push(levelFor.pingChecks);
   return Math.max(...levels, isProbed(check) && check.timeout > check.interval ? levelFor.extendedChecks : 0);
 }

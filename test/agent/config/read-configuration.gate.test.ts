@@ -171,6 +171,8 @@ it.each<[string, string | object, number, string]>([
     'at most 31 checks',
   ],
   ['a.json', '{\n// secret\n}', 2, 'JSON has no comments'],
+  ['a.hcl', '\nwatches { type = "checks" state = "down" handler = "x" }', 2, 'must be one of any, passing'],
+  ['a.hcl', '\nwatches { type = "checks" state = "any" service = "a" handler = "x" }', 2, 'both service and state'],
   ['a.json', '[]', 1, 'one JSON object'],
   ['a.json', `\n${'['.repeat(40)}${']'.repeat(40)}`, 2, 'at most 32 levels'],
   ['a.json', { datacenter: 'dc1', services: ['a'] }, 3, 'a list of objects'],

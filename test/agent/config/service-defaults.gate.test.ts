@@ -47,6 +47,11 @@ test.each([
   expect(warnings).toMatchObject([{ text: expect.stringContaining(`You may mean "${meant}"`) }]);
 });
 
+test('a dry run shows hide_failed', async () => {
+  const config = await configOf({ 'a.hcl': 'service_defaults { name = "a" hide_failed = true }' });
+  expect(dryRunText(config)).toContain('Defaults for a: hide_failed = true\n');
+});
+
 test('refuses a list of names in one entry', async () => {
   await expect(configOf({ 'a.hcl': 'service_defaults { name = "a, b" }' })).rejects.toThrow('one entry for each name');
 });
@@ -60,9 +65,11 @@ test.each([
   ['name = "a"\nchecks { type = "tcp" }', 'cannot have "checks". Write "check"'],
   ['name = "a"\ntags = ["x"]', 'cannot have "tags". Use only name, check, meta, one_id_per_address'],
   ['name = "a"\none_id_per_address = "yes"', 'service_defaults.one_id_per_address must be true or false'],
+  ['name = "a"\nhide_failed = "yes"', 'service_defaults.hide_failed must be true or false'],
+  ['name = "a"\ncheck { type = "h2ping" interval = "2s" }', 'h2ping_use_tls must be set'],
   ['name = "a"\ncheck = "tcp"', 'check must be a block'],
   ['name = "a" check { type = "none" }\ncheck { type = "none" }', 'only one check'],
-  ['name = "a" check {\ntype = "udp" }', 'type must be tcp, http, https, grpc or none'],
+  ['name = "a" check {\ntype = "udp" }', 'type must be tcp, http, https, grpc, h2ping or none'],
   ['name = "a"\ncheck { type = "tcp" }', 'check.interval must be set'],
   [checkWith('timeout = "soon"'), 'must be a duration'],
   [checkWith('path = "health"'), 'check.path must begin with "/"'],

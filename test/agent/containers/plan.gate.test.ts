@@ -76,6 +76,16 @@ test('a probe goes to the container, whatever address a label names', () => {
 });
 
 test.each([
+  ['plaintext', false],
+  ['tls', true],
+])('the label for a ping with %s probes the gRPC port', (value, tls) => {
+  const labels = { ...web, 'manifest.port.rest': '80', 'manifest.port.grpc': '90', 'manifest.check.h2ping': value };
+  expect(registered(running('a', labels, two))[0]?.checks).toMatchObject([
+    { type: 'h2ping', target: '10.0.0.4:9090', tls },
+  ]);
+});
+
+test.each([
   ['qa', 'staging'],
   ['staging-qa', 'staging-qa'],
   ['PR-12-on-staging', 'pr-12-on-staging'],
@@ -95,6 +105,7 @@ test.each([
   ['manifest.network', 'front'],
   ['manifest.address', 'web:80'],
   ['manifest.check.http', '@other.example/'],
+  ['manifest.check.h2ping', 'true'],
   ['manifest.ignore', 'perhaps'],
   ['manifest.meta.manifest_node', 'other'],
   ['manifest.meta.note', 'x'.repeat(513)],

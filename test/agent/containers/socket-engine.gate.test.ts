@@ -17,7 +17,7 @@ test('the client sends only GET, in the version that the engine has at each subs
     'GET /v1.41/containers/json?all=1',
     'GET /v1.41/containers/a%2Fkill%3F/json',
     'GET /_ping',
-    'GET /v1.52/events?filters=%7B%22type%22%3A%5B%22container%22%5D%7D',
+    'GET /v1.52/events?filters=%7B%22type%22%3A%5B%22container%22%2C%22network%22%5D%7D',
   ]);
 });
 

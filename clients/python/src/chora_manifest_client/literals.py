@@ -12,7 +12,7 @@ from .records import CheckSettings, ServiceRecord
 #: Only the record in an event can be ``down``.
 Status = Literal["up", "unhealthy", "unknown", "down"]
 Consistency = Literal["linearizable", "stale"]
-CheckType = Literal["http", "tcp", "grpc", "mcp", "ttl"]
+CheckType = Literal["http", "tcp", "grpc", "h2ping", "mcp", "ttl"]
 
 
 class StrictCheck(CheckSettings):

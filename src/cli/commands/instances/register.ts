@@ -137,7 +137,7 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
     .optionsGroup('Health checks:')
     .option(
       '--check <TYPE[=TARGET]>',
-      'health check that the members run: http, tcp, grpc or mcp. The default target is the interface of the instance. Add ttl to require heartbeats, too (can be repeated)',
+      'health check that the members run: http, tcp, grpc, h2ping or mcp. The default target is the interface of the instance. Add ttl to require heartbeats, too (can be repeated)',
       collect,
     )
     .option('--check-interval <TIME>', 'time between two probes (default: 10s)')

@@ -5,6 +5,7 @@ import {
   presumedOutput,
   serviceHealthOf,
 } from '../../../shared/consul/agent-api.ts';
+import { probeFields } from '../../../shared/consul/definitions.ts';
 import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import type { WeightLookup } from '../../../shared/model/consul/weights.ts';
 import type { ElectionLookup } from '../../../shared/model/selector/selector.ts';
@@ -174,7 +175,7 @@ export function toNodeChecks(entry: CatalogEntry): HealthCheck[] {
 }
 
 function definitionOf({ shown = {} }: Pick<ConsulCheck, 'shown'> = {}): ConsulCheck['shown'] {
-  const kind = ['HTTP', 'GRPC', 'TCP'].find((each) => each in shown);
+  const kind = probeFields.find((each) => each in shown);
   return kind ? { ...shown, [kind]: shownTarget(String(shown[kind])) } : shown;
 }
 

@@ -14,6 +14,7 @@ interface Kind<Type extends CheckType> {
 
 const tlsOptions = ['tls_skip_verify', 'tls_server_name'] as const;
 const probeOptions = ['remove_after', ...thresholdFields] as const;
+const hostAndPort = /^[^/?#]+:\d+$/;
 
 /** The order of the rows and of their options decides the text of a stored check, so add new ones only at the end. */
 export const checkKinds: { readonly [Type in CheckType]: Kind<Type> } = {
@@ -29,7 +30,11 @@ export const checkKinds: { readonly [Type in CheckType]: Kind<Type> } = {
     options: ['tls', ...tlsOptions, ...probeOptions],
     target: { form: 'address', interface: 'gRPC', pattern: /^[^/?#]+:\d+(\/[!-~]*)?$/ },
   },
-  tcp: { options: probeOptions, target: { form: 'address', pattern: /^[^/?#]+:\d+$/ } },
+  tcp: { options: probeOptions, target: { form: 'address', pattern: hostAndPort } },
   ttl: { options: ['remove_after'], target: null },
   reported: { options: probeOptions, target: null },
+  h2ping: {
+    options: ['tls', ...tlsOptions, ...probeOptions],
+    target: { form: 'address', interface: 'gRPC', pattern: hostAndPort },
+  },
 };

@@ -30,13 +30,15 @@ export const checkFields = {
     .describe('ttl is not probed: it passes while heartbeats arrive.'),
   target: text
     .max(2_048, 'must have at most 2048 characters')
-    .describe('A URL or path for http and mcp, host:port for tcp, host:port/service for grpc. Default: the interface.'),
+    .describe(
+      'A URL or path for http and mcp, host:port for tcp and h2ping, host:port/service for grpc. Default: the interface.',
+    ),
   interval: seconds.describe(`Seconds between two probes, at least 1. Default: ${defaultIntervalSeconds}.`),
   timeout: seconds.describe(
     `Seconds for one probe. Default: ${defaultTimeoutSeconds}, or the interval if that is shorter.`,
   ),
   method: text.regex(httpToken, 'must be an HTTP method such as "HEAD"').describe('For http. Default: GET.'),
-  tls: flag.describe('For grpc: use TLS.'),
+  tls: flag.describe('For grpc and h2ping: use TLS.'),
   tls_skip_verify: flag.describe('Accept any certificate of the target.'),
   tls_server_name: text
     .regex(/^[\w.-]{1,253}$/, 'must be a host name')

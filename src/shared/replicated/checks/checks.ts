@@ -3,7 +3,7 @@
 import type { Status } from '../records.ts';
 
 /** A check of the type `ttl` is not probed. It passes while heartbeats arrive. */
-export const checkTypes = ['http', 'tcp', 'grpc', 'mcp', 'ttl'] as const;
+export const checkTypes = ['http', 'tcp', 'grpc', 'h2ping', 'mcp', 'ttl'] as const;
 
 /**
  * The host agent of an instance runs its checks of the type `reported`, and sets their results. No client registers
@@ -37,7 +37,7 @@ export interface Check {
   /** The id is unique among the checks of one instance. */
   readonly id: string;
   readonly type: CheckType;
-  /** The target is a URL for `http` and `mcp`, `host:port` for `tcp`, `host:port[/service]` for `grpc`, and otherwise empty. */
+  /** The target is a URL for `http` and `mcp`, `host:port` for `tcp` and `h2ping`, `host:port[/service]` for `grpc`, or empty. */
   readonly target: string;
   readonly interval: number;
   readonly timeout: number;
@@ -45,7 +45,7 @@ export interface Check {
   /** The headers and the body can contain secrets, so no read returns them. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | undefined;
-  /** A `grpc` check with this option uses TLS. The URL of an `http` or `mcp` check says so with its scheme. */
+  /** A `grpc` or `h2ping` check with this option uses TLS. The URL of an `http` or `mcp` check says so with its scheme. */
   readonly tls?: boolean | undefined;
   readonly tls_skip_verify?: boolean | undefined;
   readonly tls_server_name?: string | undefined;

@@ -15,7 +15,7 @@ export const replacingTargets = 'replacing';
 /** A TTL check makes no probe that could take time, so the agent sends this timeout in seconds for it. */
 export const ttlCheckTimeout = 1;
 
-export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as const;
+export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'h2ping', 'script', 'ttl'] as const;
 
 export type HostedCheckKind = (typeof hostedCheckKinds)[number];
 

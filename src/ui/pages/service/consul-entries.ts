@@ -28,7 +28,9 @@ async function readEntries(instances: readonly InstanceRecord[]): Promise<readon
   const untaggedFirst = [...lists.values()].sort((a, b) => Number(Boolean(a.tag)) - Number(Boolean(b.tag)));
   const reads = untaggedFirst.slice(0, maxLists).map(({ name, tag }) => {
     const path = `/v1/health/service/${encodeURIComponent(name)}`;
-    return askMember<ConsulEntry[]>({ method: 'GET', path, ...(tag && { query: new URLSearchParams({ tag }) }) });
+    // A host agent with `hide_failed` would otherwise omit the failed instances.
+    const query = new URLSearchParams({ passing: 'false', ...(tag && { tag }) });
+    return askMember<ConsulEntry[]>({ method: 'GET', path, query });
   });
   return (await Promise.all(reads)).flat();
 }

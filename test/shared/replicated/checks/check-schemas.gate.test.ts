@@ -30,7 +30,7 @@ test('a check without a target is aimed at its interface', () => {
 });
 
 test.each([
-  [{ type: 'script' }, 'checks.0.type must be one of http, tcp, grpc, mcp, ttl'],
+  [{ type: 'script' }, 'checks.0.type must be one of http, tcp, grpc, h2ping, mcp, ttl'],
   [{ type: 'tcp', interval: '10s' }, 'checks.0.interval must be a number of seconds'],
   [{ type: 'tcp', interval: 0.5 }, 'checks.0.interval must be at least 1 second'],
   [{ type: 'tcp', failures_before_critical: 1.5 }, 'checks.0.failures_before_critical must be a whole number from 1'],

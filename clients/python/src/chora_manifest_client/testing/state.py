@@ -48,7 +48,7 @@ _MAX_RECORD_BYTES = 10 * 1024
 #: Of interfaces, tags and dependencies.
 _MAX_ITEMS = 256
 _MAX_CHECKS = 8
-_CHECK_TYPES = ("http", "tcp", "grpc", "mcp", "ttl")
+_CHECK_TYPES = ("http", "tcp", "grpc", "h2ping", "mcp", "ttl")
 _THRESHOLDS = ("failures_before_critical", "failures_before_warning", "success_before_passing")
 _MAX_THRESHOLD = 65_535
 _CHECK_FIELDS = (
