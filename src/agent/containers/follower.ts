@@ -150,6 +150,7 @@ export class EngineFollower {
     for await (const event of events) {
       if (signal.aborted || this.#stopped.aborted) return;
       const { ID: id, Attributes: labels } = event.Actor ?? {};
+      if (event.Type === 'network') this.#followNetworkChange(event);
       if (!id || (event.Type ?? 'container') !== 'container') continue;
       this.#hasPodmanEvents ||= isOfPodman(event);
       // An engine need not send the labels with its events.
@@ -157,6 +158,13 @@ export class EngineFollower {
       this.#inspectedAs.delete(id);
       if (matters) this.#container(id).take(event);
     }
+  }
+
+  /** Docker names the container in an attribute of the network's event. In Podman's event, the container is the actor. */
+  #followNetworkChange(event: EngineEvent): void {
+    const id = event.Actor?.Attributes?.container ?? event.Actor?.ID ?? '';
+    // A container also joins its networks before it starts, and its own event follows then.
+    if (this.#services.containerIds.includes(id)) this.#container(id).take(event);
   }
 
   /** The list only says which containers to inspect, so an old list can neither revive nor remove one. */

@@ -161,7 +161,7 @@ function idOf({ CheckID }: { readonly CheckID: string }): string {
 
 function whyUnprobed({ Type }: ShownCheck): string {
   if (Type === 'ttl') return 'The service sends its updates to Consul.';
-  const isKnown = ['http', 'tcp', 'grpc', ''].includes(Type);
+  const isKnown = ['http', 'tcp', 'grpc', 'h2ping', ''].includes(Type);
   return isKnown
     ? 'Consul does not show enough of its definition to repeat the probe.'
     : `Manifest has no checks of the type ${Type}.`;

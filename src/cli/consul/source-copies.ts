@@ -21,7 +21,7 @@ export async function copiesInSource(source: string, flags: ConnectionFlags): Pr
     // A lookup sees a further environment only if it names that environment.
     const paths = records.map(
       ({ name, metadata: { environment } }) =>
-        `/v1/health/service/${name}${isFurther(environment) ? `?tag=${environment}` : ''}`,
+        `/v1/health/service/${name}?passing=false${isFurther(environment) ? `&tag=${environment}` : ''}`,
     );
     const lists = await inParallel([...new Set(paths)], parallelReads, (path) => members.read(path, healthEntries));
     return lists.flatMap((entries) => entries ?? []).filter((entry) => ids.delete(syncedId(entry, source)));

@@ -153,6 +153,8 @@ export const levelFor = {
   graceMarks: 16,
   /** A registration notes which targets of its checks are explicit, although an interface yields them too. */
   explicitTargets: 16,
+  /** A check can be an HTTP/2 ping, whether the members or a host agent run it. */
+  pingChecks: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -60,7 +60,12 @@ export class ConsulReads {
   }
 
   async instancesOf(name: string): Promise<Visible<readonly HealthEntry[]>> {
-    const read = await this.#read(`/v1/health/service/${encodeURIComponent(name)}`, { leader: '' }, healthEntries);
+    // A host agent with `hide_failed` would omit the failed instances without `passing`.
+    const read = await this.#read(
+      `/v1/health/service/${encodeURIComponent(name)}`,
+      { leader: '', passing: 'false' },
+      healthEntries,
+    );
     // Consul matches service names without regard to case.
     return { ...read, value: read.value.filter(({ Service }) => Service.Service === name) };
   }
