@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { build, type Plugin } from 'vite';
-import { bundle, bundleTestRegistry, withoutSchemaCompilers } from './bundle.ts';
+import { bundle, bundleModule, withoutSchemaCompilers } from './bundle.ts';
 import { buildManual } from './manual/site.ts';
 import { type BundledModules, componentsOf } from './release/components.ts';
 import { noticesFile, noticesOf } from './release/notices.ts';
@@ -56,10 +56,12 @@ runCompiled(fileURLToPath(new URL('../bundle/program.cjs', import.meta.url)));
 `,
 );
 const testRegistry = forwardToBundle('dist/testing/index.js', `${forwardNote}\nexport * from './bundle.js';\n`);
+const trialLoad = forwardToBundle('dist/member/backup/trial-load-main.js', `${forwardNote}\nimport './bundle.js';\n`);
 
 await buildManual(at('dist/manual'), recording('dist/manual'));
 await bundle(project, program, [withoutSchemaCompilers, ...recording('dist/bundle')]);
-await bundleTestRegistry(project, testRegistry, recording('dist/testing'));
+await bundleModule(project, testRegistry, recording('dist/testing'));
+await bundleModule(project, trialLoad, recording('dist/member/backup'));
 await build({
   root: at('src/ui'),
   logLevel: 'warn',

@@ -1,5 +1,5 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join, posix, relative, resolve, sep } from 'node:path';
+import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, type Rolldown } from 'vite';
 
 /** Packages with native code. */
@@ -96,12 +96,12 @@ export async function bundle(root: string, entry: string, plugins: Plugin[] = []
 }
 
 /**
- * Writes `chora-manifest/testing` into one ES module, with the packages that are not among the `dependencies`.
+ * Writes a module into the ES module `bundle.js` beside it, with the packages that are not among the `dependencies`.
  * It shares the module of the errors with the client, so that `instanceof RegistryError` holds for its errors.
  */
-export async function bundleTestRegistry(root: string, entry: string, plugins: Plugin[]): Promise<void> {
-  const directory = resolve(root, 'dist/testing');
-  const errors = '../shared/replicated/errors.js';
+export async function bundleModule(root: string, entry: string, plugins: Plugin[]): Promise<void> {
+  const directory = resolve(root, dirname(entry));
+  const errors = posix.relative(posix.dirname(entry), 'dist/shared/replicated/errors.js');
   const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const ownModules: Plugin = {
     name: 'own-modules',

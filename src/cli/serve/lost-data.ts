@@ -23,7 +23,7 @@ export function lostData(config: string, dataDir: string): CommandError {
   return new CommandError(
     `this machine was a member of a cluster, but its data is missing from ${dataDir}`,
     exitCodes.failure,
-    'mount its disk. If the data is lost, run "chora-manifest member replace" on another member. ' +
+    'mount its disk. If the data is lost, run "chora-manifest member replace" on another member, or "chora-manifest setup --restore BACKUP" here if no member has data. ' +
       `To found a new, empty cluster instead, delete ${config} and ${setupMarkBeside(config)}, and run "chora-manifest setup"`,
   );
 }

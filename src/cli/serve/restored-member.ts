@@ -1,4 +1,5 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { logFolder, snapshotFolder } from '../../consensus/storage/folders.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
@@ -24,10 +25,16 @@ import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/me
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
+import type { OptionsFile } from './invited-member.ts';
 import { tryToListen } from './ports.ts';
 import { restoreWarningsOf } from './restore-warnings.ts';
 
 type Stored = Record<string, string | number | boolean>;
+
+interface Choice {
+  readonly options: Stored;
+  readonly warnings: readonly string[];
+}
 
 /** These options describe the membership in the old cluster, so a restore drops them. */
 const ofOldCluster = ['peers', 'join', 'replaces', 'role', 'rejoin'];
@@ -58,6 +65,7 @@ export class RestoredMember {
   readonly #dataDir: string;
   readonly #oldDirectory: string | null;
   readonly #config: string | undefined;
+  readonly #file: OptionsFile | undefined;
   readonly #given: ReadonlyMap<string, GivenOption>;
   /** The secrets to store, by the name of their file in the data directory. */
   readonly #secrets = new Map<string, readonly string[]>();
@@ -65,9 +73,11 @@ export class RestoredMember {
   /**
    * Reads the operator's options and secret files, so that mistakes are found before anything is restored.
    * @param oldDirectory the data directory to restore from, or `null` for a backup file
+   * @param file the place for the options, if it is not the data directory
    * @throws CommandError
    */
-  constructor(dataDir: string, allFlags: ServeFlags, oldDirectory: string | null) {
+  constructor(dataDir: string, allFlags: ServeFlags, oldDirectory: string | null, file?: OptionsFile) {
+    this.#file = file;
     const { flags, environment } = withoutEmptiedConfig(allFlags);
     this.#dataDir = resolve(dataDir);
     this.#oldDirectory = oldDirectory;
@@ -129,6 +139,12 @@ export class RestoredMember {
    * Writes the options and secrets into the data directory, and returns a text with the next steps for the operator.
    */
   async store(backup: Backup): Promise<string> {
+    const choice = await this.choose(backup);
+    return this.#nextSteps(choice.options, await this.write(backup, choice));
+  }
+
+  /** Chooses the options of the member, and writes nothing. */
+  async choose(backup: Backup): Promise<Choice> {
     const { origin } = backup;
     const given = [...this.#given].filter(([name]) => !ofOldCluster.includes(name));
     const common = Object.entries(origin?.options ?? {}).filter(
@@ -141,6 +157,14 @@ export class RestoredMember {
       ...Object.fromEntries(given.map(([name, { text }]) => [name, text])),
       'data-dir': this.#dataDir,
     };
+    // Clients may know any old member by its DNS name, which can now lead to any new one. New members inherit the list.
+    const names = (origin?.members ?? [])
+      .flatMap(({ rest }) => hostOf(rest) ?? [])
+      .filter((name) => !isIP(name) && !isLoopback(name));
+    if (this.#file && names.length > 0 && this.#given.get('allowed-hosts')?.form !== 'flag')
+      stored['allowed-hosts'] = [...new Set([...String(stored['allowed-hosts'] ?? '').split(','), ...names])]
+        .filter(Boolean)
+        .join(',');
     const tokenFile = tokenFileIn(this.#dataDir);
     // A copied secret needs no option, because a member looks for the secret in its data directory.
     if (this.#secrets.has('cluster-secret'))
@@ -153,25 +177,34 @@ export class RestoredMember {
     // Paths are stored as absolute paths, because later starts can have another working directory.
     for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file', 'tls-cert', 'tls-key'])
       if (stored[name]) stored[name] = resolve(String(stored[name]));
-    const dnsWarnings = await this.#moveDnsPort(stored, backup);
+    return { options: stored, warnings: await this.#moveDnsPort(stored, backup) };
+  }
+
+  /** Writes the options and secrets, and returns the warnings for the operator. */
+  async write({ origin }: Backup, { options: stored, warnings: dnsWarnings }: Choice): Promise<readonly string[]> {
     // The member may be started with other options than the stored ones, and must then know that its data was secured.
     const recorded = { options: origin?.options, hasToken: origin?.hasToken };
     await writingAsOwner(this.#dataDir, (directory) => {
       for (const [name, lines] of this.#secrets) writeSecretFile(join(directory, name), lines);
-      storeOptions(directory, stored);
+      if (!this.#file) storeOptions(directory, stored);
       writeSecretFile(restoreFileIn(directory), [JSON.stringify(recorded)]);
     });
+    this.#file?.write(stored);
     const warnings = restoreWarningsOf({
       origin,
       fingerprints: origin?.fingerprints ?? this.#fingerprintsInOldDirectory(),
       stored,
-      file: optionsFileIn(this.#dataDir),
+      file: this.#optionsFile,
       hasConfig: this.#config !== undefined,
       clusterSecrets: this.#secretsOf(secretFiles[0], stored),
       authTokens: this.#secretsOf(secretFiles[1], stored),
     });
     const notes = clientTokenVariables(process.env).map((variable) => `note: ${ignoredTokenText(variable)}.`);
-    return this.#nextSteps(stored, [...dnsWarnings, ...warnings, ...notes]);
+    return [...dnsWarnings, ...warnings, ...notes];
+  }
+
+  get #optionsFile(): string {
+    return this.#file?.config ?? optionsFileIn(this.#dataDir);
   }
 
   /**
@@ -201,7 +234,7 @@ export class RestoredMember {
     const oldRestPort = portOf(origin?.members?.find(({ id }) => id === origin.savedBy)?.rest) ?? restPort;
     const ownPorts = [restPort, Number(stored['grpc-port']), Number(stored['peer-port'])];
     const place = { inherited: Number(stored['dns-port']), host, ownPorts, offset: restPort - oldRestPort };
-    const { port, warning } = await chooseDnsPort(place, optionsFileIn(this.#dataDir));
+    const { port, warning } = await chooseDnsPort(place, this.#optionsFile);
     stored['dns-port'] = port;
     return warning === null ? [] : [warning];
   }
@@ -232,7 +265,8 @@ export class RestoredMember {
       .filter(({ id }) => !isOldName || id === chosen)
       .sort((one, other) => Number(other.id === origin?.savedBy) - Number(one.id === origin?.savedBy));
     const isHere = await Promise.all(candidates.map((each) => isOwnAddress(hostOf(each.peer ?? each.rest))));
-    const place = candidates[isHere.indexOf(true)] ?? candidates[0];
+    const named = candidates.find((each) => hostOf(each.peer ?? each.rest) === this.#given.get('host')?.text);
+    const place = (this.#given.has('host') && named) || (candidates[isHere.indexOf(true)] ?? candidates[0]);
     if (!place) return {};
     const id = chosen ?? place.id;
     const oldHost = hostOf(place.peer ?? place.rest) ?? 'localhost';

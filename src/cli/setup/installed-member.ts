@@ -3,8 +3,11 @@ import { dirname, join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type { OutgoingRequest } from '../../client/rest/requests.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
+import { ReadOnlyFiles } from '../../consensus/storage/read-only-files.ts';
+import { StorageLockedError } from '../../consensus/storage/storage.ts';
 import { parseConfig } from '../../server/config/config-file.ts';
 import type { MemberOptions } from '../../server/config/options.ts';
+import { ownerGuard } from '../../server/config/owner-rights.ts';
 import { readGuardedFile } from '../../server/config/saved-file.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
 import { anonymousOf, ownUrlOf, schemeOf } from '../../server/config/security.ts';
@@ -20,6 +23,7 @@ import { type OptionsFile, pathFlags } from '../serve/invited-member.ts';
 import { setupMarkBeside } from '../serve/lost-data.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
+import { lookAt, type Sighting } from './old-members.ts';
 import { commandLine, entriesOf, makePublicDirectory, SystemService } from './service.ts';
 
 /** The member of this machine. Its configuration belongs to root, because root's commands act on what it says. */
@@ -159,6 +163,28 @@ export class InstalledMember implements OptionsFile {
         path,
         `if backups belong there, repeat this command with --backup-dir ${shellWord(path)}`,
       );
+  }
+
+  /** Returns `null` if the member does not respond, or if its options cannot be read without its data. */
+  async look(): Promise<Sighting | null> {
+    try {
+      return this.wasSetUp ? await lookAt(ownUrlOf(this.options)) : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /** @throws CommandError if a member still has the data directory afterwards */
+  async stop(): Promise<void> {
+    if (this.service.isManaged) this.service.systemctl('stop');
+    await new ReadOnlyFiles(this.dataDir, ownerGuard).lock().catch((error: unknown) => {
+      if (!(error instanceof StorageLockedError)) throw error;
+      throw new CommandError(
+        `a member runs with ${this.dataDir}`,
+        exitCodes.failure,
+        'stop it, and repeat this command',
+      );
+    });
   }
 
   /** Sends a request to this member as its admin. */

@@ -7,6 +7,7 @@ import type { CommandIo } from '../terminal/command-io.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { InstalledMember } from './installed-member.ts';
 import { moveMember } from './move-member.ts';
+import { moveSupersededData } from './superseded-data.ts';
 
 /** Sets up a further member, or the replacement of a member. @throws CommandError */
 export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: CommandIo): Promise<void> {
@@ -19,6 +20,7 @@ export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: 
   const before = storedText();
   const isNew = !invited.hasAccepted(invitation);
   if (isNew) {
+    await moveSupersededData(member, given, io);
     member.refuseData();
     service.makePrivateDirectory(dataDir);
     member.keepEarlierConfig();

@@ -29,6 +29,7 @@ import {
   CaptureDecoder,
   type CaptureHeader,
   headerOf,
+  type RegistryCapture,
   type SnapshotHeader,
   withHeader,
 } from '../../state/registry/snapshot.ts';
@@ -36,6 +37,7 @@ import { readSnapshot } from '../log/snapshot-keeper.ts';
 import { identityOf } from '../membership/founding.ts';
 import { type BackupOrigin, encodeBackup } from './backup.ts';
 import { forRestoreIn } from './restore-file.ts';
+import type { Verdict } from './trial-load.ts';
 
 /** Says what is wrong with a backup or a data directory, and what to do. */
 export class BackupError extends Error {
@@ -114,12 +116,25 @@ export async function readBackupFile(
   }
 }
 
+/** Decodes a whole backup. */
+export async function captureOf(file: BackupFile): Promise<RegistryCapture> {
+  const decoder = new CaptureDecoder();
+  await readBackupFile(file, (chunk) => decoder.push(chunk));
+  return decoder.finish();
+}
+
+interface Saving {
+  /** Gives a verdict on the written file in place of this process, if it can. */
+  readonly load?: (file: string) => Promise<Verdict | null>;
+  readonly beforeNaming?: (backup: Backup) => Promise<void>;
+}
+
 /** The file gets its name when it has been read back as a restore would read it. @throws the reason of `signal` as soon as it aborts */
 export async function saveBackup(
   file: string,
   parts: AsyncIterable<Uint8Array>,
   signal: AbortSignal = new AbortController().signal,
-  beforeNaming?: (backup: Backup) => Promise<void>,
+  { load, beforeNaming }: Saving = {},
 ): Promise<Backup> {
   const draft = `${file}.${randomBytes(6).toString('hex')}`;
   const handle = await open(draft, 'wx', 0o600);
@@ -129,7 +144,11 @@ export async function saveBackup(
     // Some shares cannot rename an open file.
     await handle.close();
     const describe = (problem: string) => `${file} was not saved, because it could not be restored. ${problem}`;
-    const backup = await withFile(draft, (written) => verifyContents(written, describe, processScheduler));
+    const verdict = await load?.(draft);
+    if (verdict?.problem) throw new BackupError(describe(verdict.problem));
+    const backup = await withFile(draft, (written) =>
+      verdict ? readBackupFile(written) : verifyContents(written, describe, processScheduler),
+    );
     await beforeNaming?.(backup);
     await rename(draft, file);
     await syncDirectory(dirname(file));

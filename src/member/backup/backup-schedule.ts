@@ -6,6 +6,7 @@ import type { Clock } from '../../shared/base/clock.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { saveBackup } from './backup-files.ts';
 import { BackupRoom, type DataDisk, NoRoomError, withoutLastGood } from './backup-room.ts';
+import { loadOnTrial } from './trial-load.ts';
 
 /** How often the schedule checks whether a backup is due, and so how soon it retries a failed backup. */
 const checkEveryMs = 10_000;
@@ -13,9 +14,12 @@ const checkEveryMs = 10_000;
 /** How often the schedule looks for removals. This needs no disk. */
 const lookEveryMs = 1_000;
 
-/** The time between two extra backups is at least this multiple of the first one's duration, which bounds their load. */
-const restFactor = 20;
+/** After each extra backup, the schedule owes this multiple of its duration as rest, which bounds the load. */
+const restFactor = 10;
 const maxRestMs = 300_000;
+
+/** Earlier quiet time pays for this much rest, so that a few removals in a row are all saved at once. */
+const restCreditMs = 60_000;
 
 /** A backup takes this long only if its disk hangs, such as a network disk without its server. */
 const hangsAfterMs = 60_000;
@@ -162,7 +166,14 @@ export class BackupSchedule {
       await this.#save(pathOf(name), room);
       for (const other of own) if (other.endsWith(extraEnding) && other !== name) await this.#remove(pathOf(other));
     };
-    if (!isDue) return this.#isExtraDue ? save() : undefined;
+    if (!isDue) {
+      if (!this.#isExtraDue) return;
+      const startMs = this.#clock.monotonicMs();
+      await save();
+      const restMs = Math.min(restFactor * (this.#clock.monotonicMs() - startMs), maxRestMs);
+      this.#restsUntilMs = Math.max(this.#restsUntilMs, startMs - restCreditMs) + restMs;
+      return;
+    }
 
     // An earlier attempt can have failed after it named its file. Such files must not pile up, or take the room of this one.
     const surplus =
@@ -208,11 +219,11 @@ export class BackupSchedule {
     await room?.demand(nowMs < this.#skipped.untilMs ? this.#skipped.minBytes : 0);
     const { removals } = this.#source;
     const parts = await this.#source.backUp();
-    const startMs = this.#clock.monotonicMs();
     try {
-      const { sizeBytes } = await saveBackup(file, room?.fitting(parts) ?? parts, this.#stopping.signal);
+      const { signal } = this.#stopping;
+      const load = (draft: string) => loadOnTrial(draft, signal);
+      const { sizeBytes } = await saveBackup(file, room?.fitting(parts) ?? parts, signal, { load });
       this.#savedRemovals = removals;
-      this.#restsUntilMs = startMs + Math.min(restFactor * (this.#clock.monotonicMs() - startMs), maxRestMs);
       this.#logger.info({ file, sizeBytes }, 'saved a backup');
     } catch (error) {
       // The size is forgotten after one interval, because the state can shrink.

@@ -9,14 +9,14 @@ import { memberPath } from '../../consensus/storage/member-file.ts';
 import { encodeSnapshotFile, readFirstChunk } from '../../consensus/storage/snapshot-file.ts';
 import { restoringState } from '../../projections/roster/projected-state.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
-import { CaptureDecoder, encodeCapture, headerOf, type RegistryCapture } from '../../state/registry/snapshot.ts';
+import { encodeCapture, headerOf } from '../../state/registry/snapshot.ts';
 import {
   type Backup,
   BackupError,
   type BackupFile,
   backUpDirectory,
   beginsLikeBackup,
-  readBackupFile,
+  captureOf,
   verifyForRestore,
   withFile,
 } from './backup-files.ts';
@@ -176,10 +176,4 @@ function readWhole(path: string, guard?: ReadGuard): Promise<BackupFile> {
 /** Returns a backup of all that a stopped member has in its data directory. */
 export async function readDirectory(path: string, guard?: ReadGuard): Promise<BackupFile> {
   return inMemory(path, await buffer(await backUpDirectory(path, guard)));
-}
-
-export async function captureOf(file: BackupFile): Promise<RegistryCapture> {
-  const decoder = new CaptureDecoder();
-  await readBackupFile(file, (chunk) => decoder.push(chunk));
-  return decoder.finish();
 }

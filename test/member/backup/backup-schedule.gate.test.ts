@@ -239,3 +239,19 @@ test('a removal causes an extra backup, which neither displaces nor postpones th
   await schedule.check();
   expect(files()).toEqual([regular[1], expect.stringMatching(/Z_a_aaaaaaaa\.snapshot$/)]);
 });
+
+test('under constant removals, extra backups take about a tenth of the time', async () => {
+  const schedule = newSchedule();
+  await schedule.check();
+  let saves = 0;
+  source.backUp = () => {
+    saves++;
+    clock.pause(10_000);
+    return backUp();
+  };
+  for (const endMs = clock.monotonicMs() + 600_000; clock.monotonicMs() < endMs; clock.pause(5_000)) {
+    source.removals++;
+    await schedule.check();
+  }
+  expect(saves).toBe(7);
+});

@@ -566,3 +566,15 @@ test('each member counts the end of a drain as a removal, but neither its beginn
   await listOf(other);
   expect(other.removals).toBe(1);
 });
+
+test('setup lets the certificates of a restored cluster have the DNS names of all old members', async () => {
+  await cluster.start();
+  await save(await cluster.member('a').backUp());
+  const members = ['https://one.example:8500', 'https://two.example:8500', 'https://127.0.0.1:8500'].map(
+    (rest, at) => ({ id: `m${at}`, peer: '127.0.0.1:8503', rest }),
+  );
+  const origin = { clusterId: 'test', clusterIdentity: 'a', members, options: { 'allowed-hosts': 'all.example' } };
+  const member = new RestoredMember(join(directory, 'data'), {}, null, { config: 'unused', write: () => {} });
+  const { options } = await member.choose({ ...(await readBackup(file)), origin });
+  expect(options['allowed-hosts']).toBe('all.example,one.example,two.example');
+});

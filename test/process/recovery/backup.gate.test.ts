@@ -14,8 +14,10 @@ import { waitFor } from '../../harness/wait-for.ts';
 import { noInstallation } from '../no-installation.ts';
 import { blocksIn, sectionOf } from '../recipes/pages.ts';
 
-/** The commands of docs/recovery.md, as printed except for the folder of the data directories. */
-const documentation = readFileSync(join(projectDirectory, 'docs/recovery.md'), 'utf8');
+/** The commands of docs/recovery.md and its reference, as printed except for the folder of the data directories. */
+const documentation = ['recovery.md', 'recovery-reference.md']
+  .map((page) => readFileSync(join(projectDirectory, 'docs', page), 'utf8'))
+  .join('');
 const commands = [...documentation.matchAll(/^ *((?:chora-manifest (?:snapshot|recover)|mkdir|chown) .*)$/gm)].map(
   ([, command = '']) => command,
 );
@@ -158,7 +160,7 @@ test('a backup that was saved under load begins a new cluster of any size, and w
   // From the data directory of the only member to three members.
   await stopAll();
   const before = events.length;
-  const remaining = JSON.parse(await run(`${inspectDirectory} -o json`, first?.dataDirectory));
+  const remaining = JSON.parse(await run(`${inspectDirectory}.old -o json`, first?.dataDirectory));
   expect(remaining).toMatchObject({ members: ['node-1'], term: 1, index: expect.any(Number) });
   await restoreWith(restoreDirectory, first?.dataDirectory);
   for (const i of cluster.members.keys()) cluster.startMember(i);
@@ -170,7 +172,7 @@ test('a backup that was saved under load begins a new cluster of any size, and w
   expect(again).toEqual(expect.arrayContaining([...restored, expect.objectContaining({ id: 'new', lease_id })]));
 });
 
-const [undoChange, rename, copyKeys = ''] = blocksIn(sectionOf('recovery.md', 'Undo a mistake'), 'sh');
+const [undoChange, rename, copyKeys = ''] = blocksIn(sectionOf('recovery-reference.md', 'Undo a mistake'), 'sh');
 const consul = toolPath('consul');
 
 test.runIf(toolPath('jq'))('the steps for a mistake bring back an instance, and rename a service', async () => {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fastProgram, memberFlags } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
+import type { Host } from '../host-agent/network.ts';
 
 /** Both services run as `nobody`, because the tests must not create users. */
 export const nobody = 65_534;
@@ -46,8 +47,11 @@ export class Machine {
     env: { PATH: `${this.root}/bin:${process.env.PATH}`, CHORA_MANIFEST_ROOT: this.root },
   };
   readonly #children: ChildProcess[] = [];
+  readonly #host: Host | undefined;
 
-  constructor({ hasSystemd = true } = {}) {
+  /** @param host gives the machine its own network and processes */
+  constructor({ hasSystemd = true, host }: { hasSystemd?: boolean; host?: Host } = {}) {
+    this.#host = host;
     chmodSync(this.root, 0o777);
     const programs = {
       'chora-manifest': `exec '${process.execPath}' ${memberFlags.join(' ')} '${fastProgram()}' "$@"`,
@@ -65,7 +69,7 @@ export class Machine {
     }
   }
 
-  write(path: string, text = '', mode = 0o644): void {
+  write(path: string, text: string | Buffer = '', mode = 0o644): void {
     mkdirSync(dirname(join(this.root, path)), { recursive: true });
     writeFileSync(join(this.root, path), text, { mode });
   }
@@ -89,6 +93,13 @@ export class Machine {
 
   /** The strict umask shows whether a command sets each mode itself. */
   run(script: string): Promise<Result> {
+    if (this.#host) {
+      const variables = Object.entries(this.#options.env).map(([name, value]) => `${name}=${value}`);
+      return this.#host.run('env', `--chdir=${this.root}`, ...variables, 'sh', '-ec', `umask 077; ${script}`).then(
+        (out) => ({ code: 0, out, err: '' }),
+        ({ code, stdout, stderr }) => ({ code: Number(code ?? -1), out: stdout, err: stderr }),
+      );
+    }
     return new Promise((resolve) => {
       execFile('sh', ['-ec', `umask 077; ${script}`], this.#options, (error, out, err) =>
         resolve({ code: error ? Number(error.code ?? -1) : 0, out, err }),

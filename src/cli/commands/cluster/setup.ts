@@ -10,6 +10,7 @@ import { isHostInvitation } from '../../setup/enrolment.ts';
 import { foundCluster } from '../../setup/found-cluster.ts';
 import { givenInvitation } from '../../setup/given-invitation.ts';
 import { joinCluster } from '../../setup/join-cluster.ts';
+import { restoreCluster } from '../../setup/restore-cluster.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp, usageError } from '../../terminal/exit-codes.ts';
 
@@ -18,6 +19,8 @@ type SetupFlags = JoinFlags & {
   readonly peerHost?: string;
   readonly members?: string;
   readonly invitationFile?: string;
+  readonly restore?: string;
+  readonly clusterSecretFile?: string;
 };
 
 export function addSetupCommand(program: Command, io: CommandIo): void {
@@ -29,12 +32,17 @@ export function addSetupCommand(program: Command, io: CommandIo): void {
     .allowExcessArguments()
     .summary('set up this machine as a member or as a host with an agent')
     .description(
-      'Founds a secured cluster, or uses an invitation to add this machine as a member or as a host with an agent. The command ' +
+      'Founds a secured cluster, restores a lost one, or uses an invitation to add this machine as a member or as a host with an agent. The command ' +
         'writes the files, enables the systemd unit, and waits until it serves. Without systemd, it prints the command to run. ' +
         'You can repeat it after a failure. It never overwrites data, or a configuration that it did not write.',
     )
     .option('--host <ADDRESS>', 'address at which other machines reach this member; required to found a cluster')
     .option('--members <COUNT>', 'number of members of a new cluster: 1, 3, 5 or 7; default 3')
+    .option(
+      '--restore <BACKUP>',
+      'begin with a backup, a folder of backups, or the data directory of a surviving member',
+    )
+    .option('--cluster-secret-file <FILE>', 'with --restore: your copy of the cluster secret')
     .option('--invitation-file <FILE>', 'file with the invitation, or with the whole printed command')
     .option('--peer-address <HOST:PORT>', 'address of an invited member for the other members, if it is behind NAT');
   for (const spec of joinOptions) {
@@ -53,6 +61,9 @@ Examples:
   Add this machine as a member:
   $ chora-manifest setup 10.0.0.1:8503 mjt_…
 
+  Bring back a cluster that has lost all its data. This prints the commands for the other members:
+  $ chora-manifest setup --restore /var/backups/manifest --cluster-secret-file cluster-secret
+
   Move the member of this machine to a new address:
   $ chora-manifest setup --host 10.0.0.9
 
@@ -69,21 +80,37 @@ ${exitCodesHelp}`,
 }
 
 async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): Promise<void> {
-  const { members, invitationFile, ...flags } = all;
+  const { members, invitationFile, restore, ...flags } = all;
   const environmentOfShell = process.env.MANIFEST_ENVIRONMENT;
   // The unit will not see the variables of this shell, which may even belong to another cluster.
   for (const name of Object.keys(process.env)) if (name.startsWith('MANIFEST_')) delete process.env[name];
 
-  if (args.length === 0 && invitationFile === undefined) {
+  const isInvited = args.length > 0 || invitationFile !== undefined;
+  if (!isInvited && members !== undefined && !/^[1357]$/.test(members))
+    throw usageError('--members must be 1, 3, 5 or 7');
+  const count = members === undefined ? undefined : Number(members);
+  if (restore !== undefined) {
+    if (isInvited || flags.peerAddress) {
+      throw usageError(
+        '--restore takes no invitation and no --peer-address',
+        'restore on only one machine, and run the commands that it prints on the others',
+      );
+    }
+    if (flags.host && isEveryInterface(flags.host) && !flags.restAddress)
+      throw usageError(`--host ${flags.host} also needs --rest-address, at which other machines reach this member`);
+    await checkAddresses(flags, io);
+    return restoreCluster(restore, flags, count, io);
+  }
+  if (flags.clusterSecretFile) throw usageError('--cluster-secret-file is only for --restore', 'omit it');
+  if (!isInvited) {
     if (!flags.host || (isEveryInterface(flags.host) && !flags.restAddress)) {
       throw usageError(
         'a new cluster needs the address at which other machines reach this machine, such as --host 10.0.0.1',
         'to add this machine to a cluster instead, run the command that "member invite" or "nodes invite" prints',
       );
     }
-    if (members !== undefined && !/^[1357]$/.test(members)) throw usageError('--members must be 1, 3, 5 or 7');
     await checkAddresses(flags, io);
-    return foundCluster(flags, members === undefined ? undefined : Number(members), io);
+    return foundCluster(flags, count, io);
   }
   const given = givenInvitation(args, invitationFile);
   if (members !== undefined) throw usageError('--members is only for a new cluster', 'omit it');

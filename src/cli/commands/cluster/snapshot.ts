@@ -142,7 +142,7 @@ export function addRecoverCommand(program: CommandWithHelp, io: CommandIo): void
   Recover from the disk of another machine, into the data directory of a configured member:
   $ chora-manifest recover --from /mnt/node-2/manifest --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
 
-For all steps, see "Recover from a lost majority" in docs/recovery.md.
+On a machine that "setup" can install, use "setup --restore" instead. See "Recover from a lost majority" in docs/recovery.md.
 `)
     .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
 }
@@ -221,7 +221,9 @@ async function save(file: string, flags: SnapshotFlags, io: CommandIo): Promise<
     const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
     const stopping = new AbortController();
     void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
-    return saveBackup(path, explainingBreak(parts), stopping.signal, (next) => keepOtherCluster(file, path, next, io));
+    return saveBackup(path, explainingBreak(parts), stopping.signal, {
+      beforeNaming: (next) => keepOtherCluster(file, path, next, io),
+    });
   });
 }
 

@@ -28,6 +28,11 @@ const invitationPattern = /^mjt_([\w-]{43})\.([\w-]{32})$/;
 
 export const isInvitation = (text: string) => invitationPattern.test(text);
 
+/** Whether a member with this secret has issued the invitation. */
+export function isInvitationOf(invitation: string, secret: string, clusterId: string): boolean {
+  return invitationPattern.exec(invitation)?.[1] === fingerprintOf(deriveAuthorityKey(secret, clusterId));
+}
+
 /**
  * Handles the request of an invited member, and returns the settings that it needs to join.
  * @throws Error with a message for the new member's operator. The invitation stays valid in that case.

@@ -1,0 +1,32 @@
+import { fork } from 'node:child_process';
+import { freemem } from 'node:os';
+import { fileURLToPath } from 'node:url';
+import { heapLimitBytes } from '../../shared/base/runtime/process-heap.ts';
+
+export interface Verdict {
+  /** Why a member could not start with the backup. */
+  readonly problem: string | null;
+}
+
+/**
+ * Loads a backup in a child process, so that the member neither waits for that work nor keeps its memory.
+ * @returns `null` if the load says nothing about the backup, because memory is short or the child has not run to its end
+ */
+export function loadOnTrial(file: string, signal: AbortSignal): Promise<Verdict | null> {
+  // The child holds the same state as this process. It must never make the kernel end a process for lack of memory.
+  const freeBytes = Math.min(freemem(), process.availableMemory?.() ?? Number.POSITIVE_INFINITY);
+  const isLimitUnknown = !process.availableMemory && process.constrainedMemory();
+  if (isLimitUnknown || freeBytes < 1.5 * process.memoryUsage.rss()) return Promise.resolve(null);
+  return new Promise((resolve) => {
+    fork(fileURLToPath(new URL('./trial-load-main.js', import.meta.url)), [file], {
+      execArgv: [`--max-old-space-size=${Math.floor(heapLimitBytes / 1024 ** 2)}`, '--single-threaded-gc'],
+      // The child needs none of the member's settings, which include secrets.
+      env: {},
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+      signal,
+    })
+      .on('message', resolve)
+      .on('error', () => resolve(null))
+      .on('close', () => resolve(null));
+  });
+}
