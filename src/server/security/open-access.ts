@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { NodeId } from '../../consensus/raft/types.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
 import type { PeerMessage } from '../../consensus/transport/transport.ts';
+import type { RecordedOptions } from '../../member/backup/backup.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
 import { type AnonymousRight, anonymousRights } from '../../shared/model/access/token-service.ts';
@@ -48,13 +49,22 @@ export function refuseChangeOfAccess(options: MemberOptions): void {
   if (options.storage !== 'disk') return;
   const recorded = forRestoreIn(options.dataDir);
   if (!recorded && !existsSync(join(options.dataDir, memberPath))) return;
+  refuseOtherAccess(options, recorded, `so far, the registry in ${options.dataDir}`);
+}
+
+/** @throws if a default would give other access than the recorded options did */
+export function refuseOtherAccess(
+  options: MemberOptions,
+  recorded: RecordedOptions | undefined,
+  subject: string,
+): void {
   // Data without a record counts as open.
   const before = anonymousOf({
     anonymous: anonymousRights.find((right) => right === recorded?.options?.anonymous) ?? '',
     secure: recorded?.options?.secure === true,
     authTokens: recorded?.hasToken ? [] : null,
   });
-  refuseChange(options, before, `so far, the registry in ${options.dataDir}`);
+  refuseChange(options, before, subject);
 }
 
 /** Reports have only the digests of options, so each possible value is tried. */

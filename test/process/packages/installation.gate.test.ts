@@ -169,11 +169,11 @@ test.runIf(isLongRun)(
     const shown = JSON.parse(adapted(local(blocksOf('linux.md', 'json')[0]), Object.fromEntries(peers)));
     const options = { ...shown, host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
     writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
-    const [moveAway, inspect, recover, start, invite] = blocksIn(
-      sectionOf('recovery.md', 'Recover from a lost majority'),
+    const [moveAway, , recover, chown, start, invite] = blocksIn(
+      sectionOf('recovery-reference.md', 'Without setup'),
       'sh',
     );
-    expect(await run(`exec 2>&1\n${moveAway}${inspect}${recover}${start}`)).not.toContain('warning');
+    expect(await run(`exec 2>&1\n${moveAway}${recover}${chown}${start}`)).not.toContain('warning');
 
     const [command = '', ...args] = local(/^ExecStart=(.*)$/m.exec(unit)?.[1]).split(' ');
     const member = spawn(command, args, { env: path(), stdio: ['ignore', 'ignore', 'inherit'] });
