@@ -106,7 +106,7 @@ export class HostAgent {
       defaultToken,
       agentToken: () => token?.() || this.#config.tokens.agent || defaultToken(),
       dnsSettings: () => this.#config,
-      serviceDefaults: () => this.#config.serviceDefaults,
+      serviceDefaults: () => this.#config.serviceDefaults ?? [],
       facilities,
       wallMs: Date.now,
       log,
