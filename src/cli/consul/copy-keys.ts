@@ -9,7 +9,7 @@ import { batchesOf } from '../../shared/base/batches.ts';
 import { importRecordPrefix } from '../../shared/model/keys/import-records.ts';
 import { type KeyRights, mayWriteKey } from '../../shared/model/keys/key-rights.ts';
 import { maxKeyBytes, maxOperationsOfOlderReleases } from '../../shared/replicated/keys/keys.ts';
-import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, type ConsulResponse, readBody } from '../../sync/consul/consul-api.ts';
 import { isFiltered } from '../../sync/consul/consul-reads.ts';
 import { OriginError } from '../../sync/origin-error.ts';
 import { inBulk } from '../terminal/bulk-work.ts';
@@ -128,7 +128,7 @@ async function copy(
   const [unread, newer]: [string[], string[]] = [[], []];
   const write = async (copies: readonly Copy[]): Promise<void> => {
     const writes = copies.flatMap((each) => each.writes);
-    const response = writes.length > 0 ? await writeEntries(manifest, writes) : undefined;
+    const response = writes.length > 0 ? await writeTogether(manifest, writes) : undefined;
     const keys = copies.map(({ key }) => key);
     if (!response || response.status === 200) return void report.copied.push(...keys);
     // One invalid key fails its whole transaction, so the keys are sent again one by one.
@@ -171,6 +171,14 @@ async function copy(
   const remaining = new Set(await namesIn(consul, report));
   const forbidden = unread.filter((name) => remaining.has(name)).sort();
   leaveOut(report, forbidden, 'CONSUL_HTTP_TOKEN may not read them.', exitCodes.unauthorized);
+}
+
+/** The longest value leaves no room for its record. The record then follows, and a repetition adds it if it is missing. */
+async function writeTogether(manifest: ConsulApi, writes: readonly KeyWrite[]): Promise<ConsulResponse> {
+  const response = await writeEntries(manifest, writes);
+  if (response.status !== 413 || writes.length !== 2) return response;
+  const ofKey = await writeEntries(manifest, writes.slice(0, 1));
+  return ofKey.status === 200 ? writeEntries(manifest, writes.slice(1)) : ofKey;
 }
 
 /**
