@@ -2,6 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
+import http from 'node:http';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { call } from '../../harness/rest.ts';
@@ -51,6 +52,20 @@ const until = (what: string, look: () => Promise<boolean>) =>
 function addService(machine: Machine, host: number): void {
   const settings = { node_name: `db-${host}`, client_addr: `${network}${host}`, advertise_addr: `10.0.0.${host}` };
   machine.write('etc/consul.d/pg.json', JSON.stringify({ ...settings, service: { name: 'pg', port: 5432 } }));
+}
+
+/** Serves Consul's API on a host while `work` runs. A number among the responses is a status. */
+async function withRunningConsul(
+  host: string,
+  work: (responses: Record<string, unknown>) => Promise<void>,
+): Promise<void> {
+  const responses: Record<string, unknown> = { '/v1/agent/self': { Config: { NodeName: 'db-7' } } };
+  const server = http.createServer(({ url = '' }, response) => {
+    const body = responses[url] ?? {};
+    response.writeHead(typeof body === 'number' ? body : 200).end(JSON.stringify(body));
+  });
+  await once(server.listen(8500, host), 'listening');
+  await work(responses).finally(() => server.close().closeAllConnections());
 }
 
 const servesPg = (host: number) =>
@@ -192,6 +207,21 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     const refusal = await fails(first, enrol, 'may not write pg');
     expect(consul()).toEqual(['active', 'enabled']);
     await admin(`${/token update .*/.exec(refusal)}`);
+    await withRunningConsul(`${network}7`, async (responses) => {
+      responses['/v1/session/node/db-7'] = [{ ID: '1', Name: 'patroni' }];
+      await fails(first, enrol, 'has sessions there (1): "patroni"');
+      responses['/v1/session/node/db-7'] = 403;
+      await fails(first, enrol, 'set CONSUL_HTTP_TOKEN');
+      responses['/v1/session/node/db-7'] = [];
+      responses['/v1/agent/services'] = { pg: {}, shop: {} };
+      responses['/v1/agent/checks'] = { '_service_maintenance:pg': {} };
+      await fails(first, enrol, '(2): "service shop", "maintenance of pg"');
+      expect(consul()).toEqual(['active', 'enabled']);
+      responses['/v1/agent/services'] = { pg: {} };
+      responses['/v1/agent/checks'] = {};
+      first.write('run/fail-start-chora-manifest-agent');
+      await fails(first, enrol, 'Consul was started again');
+    });
     first.write('run/fail-start-chora-manifest-agent');
     await fails(first, enrol, 'Consul was started again');
     expect([consul(), first.has('run/chora-manifest-agent.enabled')]).toEqual([['active', 'enabled'], false]);
