@@ -23,6 +23,8 @@ interface Step {
   wait_ms?: number;
   error?: ErrorCode;
   report?: string[];
+  /** The ages of the first failures, in the order of the report. */
+  ages_ms?: (number | null)[];
 }
 
 const cases = JSON.parse(readFileSync(new URL('report-cases.json', import.meta.url), 'utf8')) as {
@@ -49,6 +51,7 @@ class Scene {
   error: ErrorCode | undefined;
   readonly timers: { atMs: number; run: () => void }[] = [];
   readonly reports: CallReport[] = [];
+  ages: (number | null)[] = [];
   readonly #balancers: Record<string, Balancer>;
   readonly #records = new Map<string, InstanceRecord>();
 
@@ -60,6 +63,7 @@ class Scene {
     const facilities = { monotonicMs: () => this.nowMs, random: () => 0, after };
     const send = async (report: CallReport) => {
       this.reports.push(report);
+      this.ages = report.instances.map((each) => each.first_failure_age_ms ?? null);
       if (this.error) throw new RegistryError(this.error, 'Refused.');
     };
     const reporter = new Reporter({
@@ -108,5 +112,6 @@ test.each(cases)('$title', async ({ nameless, steps }) => {
   const scene = new Scene(nameless);
   for (const [at, step] of steps.entries()) {
     expect(await scene.play(step), `step ${at}`).toEqual(step.report ? [step.report] : []);
+    if (step.ages_ms) expect(scene.ages, `step ${at}`).toEqual(step.ages_ms);
   }
 });

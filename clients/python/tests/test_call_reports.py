@@ -33,6 +33,7 @@ class Scene:
         self.now, self.error = 0.0, ""
         self.timers: List[Any] = []
         self.reports: List[List[str]] = []
+        self.ages: List[Any] = []
         self.records: Dict[str, Any] = {}
         reporter = Reporter(
             lambda: self.now,
@@ -45,6 +46,7 @@ class Scene:
 
     def send(self, report: Any) -> None:
         self.reports.append([line_of(each) for each in report["instances"]])
+        self.ages = [each.get("first_failure_age_ms") for each in report["instances"]]
         if self.error:
             raise ManifestError(self.error, "Refused.", retryable=self.error == "service_unavailable")
 
@@ -83,6 +85,8 @@ class Rules(unittest.TestCase):
         while scene.timers and scene.timers[0][0] <= scene.now:
             scene.timers.pop(0)[1]()
         self.assertEqual(scene.reports, [step["report"]] if "report" in step else [], step)
+        if "ages_ms" in step:
+            self.assertEqual(scene.ages, step["ages_ms"], step)
 
 
 class WithClient(unittest.TestCase):

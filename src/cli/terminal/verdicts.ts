@@ -15,6 +15,7 @@ import {
   type Verdict,
   verdictText,
 } from '../../shared/model/verdict.ts';
+import { isGeneratedId } from '../../shared/replicated/nodes/instance-names.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
@@ -42,7 +43,7 @@ export function problemText({ kind, verdict, unserved, affected }: Problem, envi
     placedVerdictText(verdict, environment),
     // If the verdict has vacancies, the line below the table states the usual number.
     startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
-    failure ? failureText(failure) : kind === 'flapping' && affected.join(', '),
+    failure ? failureText(failure) : kind === 'flapping' && !affected.some(isGeneratedId) && affected.join(', '),
     unserved && unservedText(unserved),
     belowMinimumText(verdict),
   ];

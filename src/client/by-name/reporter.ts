@@ -47,6 +47,8 @@ class Tally {
   #carried = 0;
   #failure: CallFailure | undefined;
   #failedAtMs = 0;
+  /** The time of the first failure since the previous report. */
+  #firstFailedAtMs = 0;
   #unsent = 0;
   #shortage: CallerShortage | undefined;
   /** The time of the latest failure that an earlier report has had. */
@@ -68,6 +70,7 @@ class Tally {
     if (nowMs - this.#failedAtMs > maxGapMs) this.#endRow();
     if (failure !== this.#failure) this.#first.changeKind();
     if (isFirst) this.#first.count(true);
+    if (this.#failures === 0) this.#firstFailedAtMs = nowMs;
     this.#calls++;
     this.#failures++;
     this.#failuresInARow++;
@@ -105,7 +108,8 @@ class Tally {
     const isAvoided = breaker.isTripped && (nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0);
     const carried = isListed && (isAvoided || this.#failures > 0 || this.repeats(nowMs)) ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
-    const counts = { calls, failures, ...this.#first.take(carried > 0) };
+    const age = this.#failures > 0 && { first_failure_age_ms: Math.floor(nowMs - this.#firstFailedAtMs) };
+    const counts = { calls, failures, ...age, ...this.#first.take(carried > 0) };
     this.#carried = isListed && nowMs - this.#failedAtMs <= maxGapMs ? this.#failuresInARow : 0;
     const lacks = this.#unsent > 0 && { unsent: this.#unsent, shortage: this.#shortage };
     this.#unsent = 0;
@@ -185,7 +189,16 @@ function troubleOf({ failures, unsent = 0 }: InstanceCalls): number {
 function sumOf(one: InstanceCalls, other: InstanceCalls): InstanceCalls {
   const unsent = (one.unsent ?? 0) + (other.unsent ?? 0);
   const [calls, failures] = [one.calls + other.calls, one.failures + other.failures];
-  return { ...one, ...other, calls, failures, ...addFirstAttempts(one, other), ...(unsent > 0 && { unsent }) };
+  const ageMs = Math.max(one.first_failure_age_ms ?? 0, other.first_failure_age_ms ?? 0);
+  return {
+    ...one,
+    ...other,
+    calls,
+    failures,
+    ...(ageMs > 0 && { first_failure_age_ms: ageMs }),
+    ...addFirstAttempts(one, other),
+    ...(unsent > 0 && { unsent }),
+  };
 }
 
 /** Names each instance once. Several balancers can have called the same instance. */

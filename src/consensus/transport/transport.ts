@@ -383,6 +383,8 @@ type WireCallReport = Readonly<
   > &
     Record<'leaseId' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs', number> & {
       unsent?: number;
+      leadMs?: number | undefined;
+      isCrossing?: boolean | undefined;
       shortage?: string;
       firstAttempts?: number | undefined;
       firstFailures?: number | undefined;

@@ -1,6 +1,7 @@
 import { inFairOrder } from '../../shared/base/fair-order.ts';
 import { append } from '../../shared/base/groups.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
+import type { InstanceCalls } from '../../shared/model/causes/call-reports.ts';
 import {
   type CallingService,
   type CallReport,
@@ -42,6 +43,10 @@ const clockStepMs = 2_000;
 /** Most texts of a report are those of the reports just before it, so a small cache finds them. */
 const maxInternedTexts = 512;
 
+interface CheckedCallReport extends CallReport {
+  readonly instances: readonly (InstanceCalls & Pick<GossipedCallReport, 'isCrossing'>)[];
+}
+
 type FindInstance = (name: string, id: string) => InstanceHeader | null | undefined;
 
 const shares = ['client', 'sender', 'callerName', 'name'] as const;
@@ -74,7 +79,11 @@ export class CallReportStore implements CallReports {
   }
 
   about(service: string): readonly StoredCallReport[] {
-    return (this.#byService.get(service) ?? []).map((each) => each.toStored());
+    return (this.#byService.get(service) ?? []).filter((each) => !each.isCrossing).map((each) => each.toStored());
+  }
+
+  crossingTo(service: string): readonly StoredCallReport[] {
+    return (this.#byService.get(service) ?? []).filter((each) => each.isCrossing).map((each) => each.toStored());
   }
 
   periodsOf(service: string, kind: PeriodKind): readonly FailingPeriod[] {
@@ -88,7 +97,7 @@ export class CallReportStore implements CallReports {
   }
 
   /** Notes a report that this member has received and checked. */
-  add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: ReportSender): void {
+  add({ caller, instances }: CheckedCallReport, address: string, nowMs: number, reporter?: ReportSender): void {
     const { client = address, sender = '' } = reporter ?? {};
     const { name: callerName, id: callerId, environment = '' } = caller;
     for (const each of instances) {
@@ -110,6 +119,8 @@ export class CallReportStore implements CallReports {
         firstAttempts: each.first_attempts,
         firstFailures: each.first_failures,
         mixedFailures: each.mixed_failures,
+        leadMs: each.first_failure_age_ms && Math.min(each.first_failure_age_ms, currentMs),
+        isCrossing: each.isCrossing,
         atMs: nowMs,
         sinceMs: nowMs,
         reportedMs: nowMs,
@@ -188,6 +199,7 @@ export class CallReportStore implements CallReports {
       kept.calledIn = listed.registration.metadata.environment ?? '';
     kept.update(heard, this.#intern);
     const stored = kept.toStored();
+    if (kept.isCrossing) return stored;
     if (kept.failures > 0 && kept.atMs > atMs) this.#periods.note(stored);
     if (kept.reportedMs > reportedMs) this.#periods.noteLatest(stored);
     return stored;
@@ -252,6 +264,7 @@ function joined(earlier: GossipedCallReport, later: GossipedCallReport): Gossipe
   if (later.failures === 0 && earlier.failures > 0)
     return Object.assign(gossipOf(earlier), {
       sinceMs: earlier.atMs,
+      leadMs: undefined,
       reportedMs,
       unsent,
       shortage,
@@ -260,7 +273,7 @@ function joined(earlier: GossipedCallReport, later: GossipedCallReport): Gossipe
     });
   const isSuccessive = earlier.leaseId === later.leaseId && later.sinceMs - earlier.atMs < currentMs;
   const continues = isSuccessive && isFailing(earlier) && isFailing(later) && earlier.sinceMs < later.sinceMs;
-  return continues ? Object.assign(gossipOf(later), { sinceMs: earlier.sinceMs }) : later;
+  return continues ? Object.assign(gossipOf(later), { sinceMs: earlier.sinceMs, leadMs: earlier.leadMs }) : later;
 }
 
 function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallReport {
@@ -270,7 +283,7 @@ function earlierBy(ms: number, callReport: GossipedCallReport): GossipedCallRepo
 
 const textFields = ['callerName', 'callerId', 'environment', 'address', 'client', 'sender', 'name', 'id'] as const;
 
-/** The numbers, the tags and the kind of failure take about 84 bytes. */
+/** The numbers, the tags and the kind of failure take about 90 bytes. */
 function wireBytesOf(callReport: GossipedCallReport): number {
-  return textFields.reduce((sum, field) => sum + callReport[field].length, 84);
+  return textFields.reduce((sum, field) => sum + callReport[field].length, 90);
 }

@@ -9,6 +9,7 @@ import {
   isSameLink,
   minFailures,
   type PeriodKind,
+  reportEveryMs,
   type StoredCallReport,
 } from '../../shared/model/causes/call-reports.ts';
 
@@ -34,16 +35,34 @@ class Periods {
   note(callReport: StoredCallReport, kind: PeriodKind): void {
     const { name, id, lease_id, caller, calledIn, atMs, calls, failures, failure } = callReport;
     const sinceMs = kind === 'instance' || kind === 'service' ? callReport.sinceMs : atMs;
+    // The failures of a report that continues a series began with the previous report.
+    const hasLead = callReport.firstFailureMs < callReport.sinceMs;
+    const steadyMs = callReport.sinceMs === atMs ? callReport.firstFailureMs : atMs - (hasLead ? reportEveryMs : 0);
+    const firstFailureMs = sinceMs === callReport.sinceMs ? callReport.firstFailureMs : steadyMs;
     const open = this.of(name).findLast(
       (each) => isSameLink(each, callReport) && (kind !== 'instance' || (each.id === id && each.lease_id === lease_id)),
     );
     if (open && sinceMs - open.atMs < currentMs && !(kind === 'instance' && hasGrown(open, callReport))) {
       open.sinceMs = Math.min(open.sinceMs, sinceMs);
+      open.firstFailureMs = Math.min(open.firstFailureMs, firstFailureMs);
       open.atMs = Math.max(open.atMs, atMs);
       open.calls += calls;
       open.failures += failures;
     } else
-      this.#open(name, { caller, calledIn, id, lease_id, sinceMs, openedMs: atMs, atMs, calls, failures, failure });
+      this.#open(name, {
+        caller,
+        calledIn,
+        id,
+        lease_id,
+        sinceMs,
+        firstFailureMs,
+        openedMs: atMs,
+        steadyMs,
+        atMs,
+        calls,
+        failures,
+        failure,
+      });
   }
 
   /** Forgets the services whose calls have not failed since a time. An outage that lasts keeps its whole past. */
@@ -106,7 +125,11 @@ export class FailingPeriods {
     const { calls, failures, unsent, atMs, reportedMs } = callReport;
     const hasAnswered = failures === 0 ? calls > 0 : reportedMs - atMs >= recoveredMs;
     const kind = unsent ? 'unsent' : hasAnswered && 'answers';
-    if (kind) this.#byKind[kind].note({ ...callReport, atMs: reportedMs }, kind);
+    if (kind)
+      this.#byKind[kind].note(
+        { ...callReport, atMs: reportedMs, sinceMs: reportedMs, firstFailureMs: reportedMs },
+        kind,
+      );
   }
 
   forgetBefore(atMs: number): void {

@@ -24,6 +24,10 @@ export interface GossipedCallReport
   readonly firstAttempts?: number | undefined;
   readonly firstFailures?: number | undefined;
   readonly mixedFailures?: boolean | undefined;
+  /** How long before `sinceMs` the first call failed. */
+  readonly leadMs?: number | undefined;
+  /** True if the calls have crossed the boundary of an environment. */
+  readonly isCrossing?: boolean | undefined;
 }
 
 /** Returns an equal text that other reports may already hold. */
@@ -52,6 +56,8 @@ export class KeptCallReport implements GossipedCallReport {
   firstAttempts: number | undefined;
   firstFailures: number | undefined;
   mixedFailures: boolean | undefined;
+  leadMs: number | undefined;
+  isCrossing: boolean | undefined;
   laterAttempts: number | undefined;
   laterFirstAttempts: number | undefined;
   atMs = -1;
@@ -84,6 +90,8 @@ export class KeptCallReport implements GossipedCallReport {
     this.firstAttempts = heard.firstAttempts;
     this.firstFailures = heard.firstFailures;
     this.mixedFailures = heard.mixedFailures;
+    this.leadMs = heard.leadMs;
+    this.isCrossing = heard.isCrossing;
     this.laterAttempts = heard.laterAttempts;
     this.laterFirstAttempts = heard.laterFirstAttempts;
     this.atMs = heard.atMs;
@@ -102,6 +110,7 @@ export class KeptCallReport implements GossipedCallReport {
       calledIn: this.calledIn,
       atMs: this.atMs,
       sinceMs: this.sinceMs,
+      firstFailureMs: this.sinceMs - (this.leadMs ?? 0),
       calls: this.calls,
       failures: this.failures,
       failure: callFailures.find((kind) => kind === this.failure),
@@ -137,6 +146,8 @@ export function gossipOf(report: GossipedCallReport): GossipedCallReport {
     firstAttempts: report.firstAttempts,
     firstFailures: report.firstFailures,
     mixedFailures: report.mixedFailures,
+    leadMs: report.leadMs,
+    isCrossing: report.isCrossing,
     laterAttempts: report.laterAttempts,
     laterFirstAttempts: report.laterFirstAttempts,
     atMs: report.atMs,

@@ -51,9 +51,14 @@ export function isRemoval({ type }: Pick<RegistryEvent, 'type'>): boolean {
   return type === 'deregistered' || type === 'expired';
 }
 
+/** Returns whether a rule has removed a failed instance. A member applies such a rule itself, and a host agent deregisters. */
+export function isExpiry({ type, reason }: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
+  return type === 'expired' || (type === 'deregistered' && readReason(reason)?.kind === 'stayed-critical');
+}
+
 /** Returns whether an instance left the catalog because it crashed or expired. */
-export function isLoss({ type, reason }: RegistryEvent): boolean {
-  return type === 'expired' || (type === 'deregistered' && isCrashReason(readReason(reason)));
+export function isLoss(event: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
+  return isExpiry(event) || (event.type === 'deregistered' && isCrashReason(readReason(event.reason)));
 }
 
 /** Returns whether the source of an instance reports that it drains, as Kubernetes does for a pod that terminates. */
@@ -108,8 +113,8 @@ export function observationOfListed(instance: Instance, nowMs: number): Instance
 
 /** Classifies an event after which its instance does not serve. The roster and all reports use this one rule. */
 export function fateAfter(event: RegistryEvent): Fate {
-  const { type, instance, previous } = event;
-  if (isRemoval(event)) return type === 'expired' ? 'expired' : isLoss(event) ? 'crashed' : 'stopped';
+  const { instance, previous } = event;
+  if (isRemoval(event)) return isExpiry(event) ? 'expired' : isLoss(event) ? 'crashed' : 'stopped';
   if (isTakenAsUp(instance) || isTerminating(instance)) return 'drained';
   if (standingOf(instance).hasFailed) return previous?.leaseId === instance.leaseId ? 'unhealthy' : 'starting';
   return conditionOf(instance).health === 'unchecked' ? 'starting' : 'unknown';

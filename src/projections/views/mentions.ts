@@ -39,7 +39,14 @@ type Fields = Lists | `${Lists}_total` | 'instances_lost' | 'previews_total' | '
 const severalFailures = 3;
 
 /** Each failure of calls is stated once: for the called service, or for a caller that is at fault itself. */
-const unmentioned = new Set<CallFinding['role']>(['answers', 'suffers', 'suffers_some', 'excused', 'unsent']);
+const unmentioned = new Set<CallFinding['role']>([
+  'answers',
+  'suffers',
+  'suffers_some',
+  'excused',
+  'unsent',
+  'foreign',
+]);
 
 interface Noted {
   readonly service: string;

@@ -9,7 +9,6 @@ import {
   verdictFor,
   verdictIn,
   verdictStates,
-  verdictsOutsidePreviews,
   withoutPreviews,
 } from '../../shared/model/verdict.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
@@ -43,11 +42,7 @@ export function isInTrouble({ state }: EnvironmentVerdict): boolean {
  */
 export function selectVerdict(whole: Verdict, environment: Environment | undefined): Verdict {
   if (environment) return asOwnVerdict(verdictIn(whole, environment));
-  if (isPreview(whole.environment)) return whole;
-  const all = verdictsOutsidePreviews(whole);
-  const ofProduction = all.find((each) => environmentOfVerdict(each) === assumedEnvironment);
-  if (whole.needs_attention || !ofProduction || all.length === 1) return withoutPreviews(whole);
-  return { ...ofProduction, others: all.filter((each) => each !== ofProduction) };
+  return isPreview(whole.environment) ? whole : withoutPreviews(whole);
 }
 
 /** Removes from a verdict what depends on whether the service runs in other environments too. */

@@ -360,6 +360,18 @@ describe("the agent's API", () => {
     expect(await host.get('services')).toEqual({});
   });
 
+  test('tells the members that a rule has removed a service whose check stayed critical', async () => {
+    const host = await started();
+    await host.put('service/register', {
+      Name: 'overdue',
+      Check: { TTL: '10s', DeregisterCriticalServiceAfter: '1m' },
+    });
+    await host.pass(61);
+    const removals = () =>
+      host.sent.filter(({ method }) => method === 'DELETE').map(({ path }) => decodeURIComponent(path));
+    await expect.poll(removals).toContainEqual(expect.stringContaining('?reason=its check stayed critical'));
+  });
+
   test('returns an error if a change cannot be stored', async () => {
     const host = await new TestHost(null).start();
     mkdirSync(join(host.directory.path, 'services.json.new'));

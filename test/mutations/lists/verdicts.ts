@@ -14,7 +14,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'A service whose instances have all crashed needs no attention',
     file: 'src/projections/roster/observations.ts',
-    search: " || (type === 'deregistered' && isCrashReason(readReason(reason)))",
+    search: " || (event.type === 'deregistered' && isCrashReason(readReason(event.reason)))",
     replacement: '',
     caughtBy: [{ test: 'test/projections/views/verdict/histories.gate.test.ts' }],
   },

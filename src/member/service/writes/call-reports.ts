@@ -31,7 +31,10 @@ export function noteCallReport(
   checkCaller(state, caller, options);
   const known = instances.flatMap((calls) => {
     const key = reachedInstance(state, sharingOf(context), caller, calls);
-    return key ? { ...calls, name: key.name, id: key.id } : [];
+    if (key) return { ...calls, name: key.name, id: key.id };
+    // Members below this feature level would take the calls across a boundary for evidence against the called service.
+    const called = state.position.has.keptClaims && state.catalog.headerOf(calls.name, calls.id)?.registration;
+    return called && caller.environment ? { ...calls, name: called.name, id: called.id, isCrossing: true } : [];
   });
   const { source, client = '', sender = '' } = options;
   const behindProxy = source?.isProxy ? sender.split(/[ ,]/).at(-1) : '';
@@ -59,7 +62,7 @@ function checkCaller({ catalog }: State, caller: CallingService, { environments,
 
 /**
  * Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. Calls
- * between a preview and the outside do not count, because a broken preview must raise no alarm about other environments.
+ * between a preview and the outside cross a boundary too, because a broken preview must raise no alarm about other environments.
  */
 function reachedInstance(
   state: State,

@@ -13,6 +13,8 @@ export function* describingBoundary(
   service: string,
   caller: Environment | undefined,
 ): Sliced<string | undefined> {
+  // The service has run in the caller's own environment, so its absence there has nothing to do with the boundary.
+  if (facts.rosters.of(service).some(({ environment }) => environment === caller)) return undefined;
   const tallies = yield* tallying(facts.catalog.service(service));
   if (reachedTallies(tallies, reachFor(facts, service, caller), facts.sharing).length > 0) return undefined;
   const claims = claimsFor(facts, service, caller);

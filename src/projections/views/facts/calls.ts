@@ -15,8 +15,8 @@ import {
   sharedHostOf,
   withRole,
 } from '../verdict/call-texts.ts';
-import { beginningOf, type CallFinding, callerKeyOf } from '../verdict/calls.ts';
-import { counted, listOf } from '../why/sentences.ts';
+import { beginningOf, type CallFinding, callerKeyOf, environmentOfCaller } from '../verdict/calls.ts';
+import { counted, distinct, listOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import { aboutInstances, currentLossesIn, type FoundFact, type Scene } from './scene.ts';
 
@@ -40,6 +40,7 @@ export function* findingCallFacts(scene: Scene, ofInstances: readonly FoundFact[
   return [
     ...factsOfAlarm(scene, own),
     ...factsOfCallers(scene, own),
+    ...factsOfForeignCallers(scene, own),
     ...factsOfSomeCalls(scene, own),
     ...(yield* findingTimeouts(scene, ofInstances)),
     ...(yield* followingCalls(scene)),
@@ -74,7 +75,7 @@ function factsOfCallers(scene: Scene, own: readonly CallFinding[]): FoundFact[] 
   const cutOff = callersOf(excused)
     .flatMap((name) => withRole(findings.get(name) ?? [], 'cut_off'))
     .filter((each) => keys.has(callerKeyOf(each)));
-  const cutOffMs = cutOff.reduce((first, { sinceMs }) => Math.min(first, sinceMs), Number.POSITIVE_INFINITY);
+  const cutOffMs = cutOff.reduce((first, each) => Math.min(first, each.firstFailureMs), Number.POSITIVE_INFINITY);
   const unsent = withRole(own, 'unsent').filter(({ caller }) => caller.name !== service);
   const factsOf = (all: Reports, seen: FoundFact['seen'], atMs: number, sentences: string[]): FoundFact[] => {
     const callers = callersOf(all).slice(0, maxNames);
@@ -84,6 +85,14 @@ function factsOfCallers(scene: Scene, own: readonly CallFinding[]): FoundFact[] 
     ...factsOf(cutOff, 'calls', cutOffMs, sentencesOnCallers(catalog, cutOff, [])),
     ...factsOf(unsent, 'unsent_calls', beginningOf(calls, unsent, 'unsent'), sentencesOnCallers(catalog, [], unsent)),
   ];
+}
+
+/** Names the callers from other environments whose calls fail too. Their failures alone are no problem of the service. */
+function factsOfForeignCallers({ service, verdict, catalog }: Scene, own: readonly CallFinding[]): FoundFact[] {
+  const all = verdict.failing_calls ? withRole(own, 'foreign') : [];
+  const names = distinct(all.map((each) => `${each.caller.name} in ${environmentOfCaller(catalog, each)}`));
+  const text = `Calls from ${listOf(names)} fail too.`;
+  return all.length > 0 ? [{ kind: 'calls', subject: service, callers: callersOf(all).slice(0, maxNames), text }] : [];
 }
 
 function factsOfSomeCalls(scene: Scene, own: readonly CallFinding[]): FoundFact[] {

@@ -26,7 +26,7 @@ import {
   type Loss,
   switchingMs,
 } from '../why/losses.ts';
-import { labelOf, nameInstances, quoted, subjectOf } from '../why/sentences.ts';
+import { distinct, labelOf, nameInstances, quoted, subjectOf } from '../why/sentences.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
@@ -130,7 +130,7 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
     const failure = vacancy && (vacancy.failure ? shownFailure(vacancy.failure) : absenceOf(vacancy));
     const own = vacancies.filter(({ kind, of }) => kind === group.kind && of.fate === group.fate);
-    const labels = own.map(({ of }) => of.label ?? of.id).sort();
+    const labels = distinct(own.map(({ of }) => of.label ?? of.id));
     const fate = group.instance
       ? phrase`${nameInstances(labels)} ${fates[group.fate][group.count > 1 ? 1 : 0]}`
       : vacancyText(group, 'instance');
@@ -158,7 +158,7 @@ function factsOfAwaited({ roster }: Scene, losses: readonly Loss[]): FoundFact[]
 }
 
 function factOfWarning(output: string, instances: readonly Instance[]): FoundFact {
-  const labels = instances.map(labelOf);
+  const labels = [...new Set(instances.map(labelOf))];
   const atMs = instances[0]?.checks?.find(({ status }) => status === 'warning')?.sinceMs;
   const clause = phrase`${nameInstances(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}`;
   return { kind: 'warning', subject: labels[0] ?? '', atMs, ...toSentence(clause) };
@@ -179,8 +179,8 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const ends = unstated.filter(({ id, atMs }) => hasRestarted(id, atMs));
   const others = unstated.filter((each) => each.isOfLoop && !ends.includes(each));
   const facts = [
-    ...factsOfSeries(ends, 'new_registration', 'restarted'),
-    ...factsOfSeries(others, 'repeated_failures', 'restarted or failed'),
+    ...factsOfSeries(ends, events, 'new_registration', 'restarted'),
+    ...factsOfSeries(others, events, 'repeated_failures', 'restarted or failed'),
   ];
   const loops = all.filter(isFlapping);
   // The verdict `flapping` says the same.
@@ -196,9 +196,18 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   return [...facts, { kind: 'restart', subject: service, atMs, ...instances, ...claim }];
 }
 
-function factsOfSeries(failures: Series['failures'], seen: FoundFact['seen'], verb: string): FoundFact[] {
+function factsOfSeries(
+  failures: Series['failures'],
+  events: Scene['events'],
+  seen: FoundFact['seen'],
+  verb: string,
+): FoundFact[] {
   const ids = [...new Set(failures.map(({ id }) => id))].sort();
-  const text = `${subjectOf(ids)} ${verb} ${failures.length === 1 ? 'once' : `${failures.length} times`} in the last 15 minutes.`;
+  const labels = ids.map((id) => {
+    const event = events.findLast(({ instance }) => instance.registration.id === id);
+    return event ? labelOf(event.instance) : id;
+  });
+  const text = `${subjectOf(distinct(labels))} ${verb} ${failures.length === 1 ? 'once' : `${failures.length} times`} in the last 15 minutes.`;
   const atMs = Math.max(...failures.map((each) => each.atMs));
   return ids[0] ? [{ kind: 'restart', seen, subject: ids[0], ...aboutInstances(ids), atMs, text }] : [];
 }
@@ -216,7 +225,7 @@ export function* findingNotChecked({ listed, verdict, covers }: Scene): Sliced<F
     hasDependencies ||= Boolean(metadata.dependencies?.length);
     if (!isServing(row) || !isRowNotChecked(registration)) continue;
     ids.push(id);
-    labels.push(instanceLabel({ name, id, metadata: registration.locate().metadata }));
+    labels.push(instanceLabel({ name, id, ...registration.locate() }));
   }
   const [subject] = labels.sort();
   if (subject === undefined) return [];

@@ -5,12 +5,12 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
-import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
+import { isLoss } from '../../roster/observations.ts';
 import { type ReachFacts, reachFor } from '../reach.ts';
 import { reachedTallies, tallying } from '../verdict/tally.ts';
 import { environmentOf, isCrash } from '../why/losses.ts';
@@ -21,9 +21,8 @@ import { aboutInstances, type FoundFact } from './scene.ts';
 const maxSkippedEvents = 5_000;
 
 /** Whether an instance has crashed, expired or lost its id. A clean stop is the normal end of a preview. */
-export function isUnplannedRemoval({ type, reason }: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
-  if (type !== 'deregistered') return type === 'expired';
-  return reason === lostIdReason || isCrashReason(readReason(reason));
+export function isUnplannedRemoval(event: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
+  return isLoss(event) || (event.type === 'deregistered' && event.reason === lostIdReason);
 }
 
 /** Returns whether an environment is a preview without an instance of a service. */

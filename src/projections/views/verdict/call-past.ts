@@ -53,7 +53,7 @@ export class CallPast {
     this.#current = current;
   }
 
-  /** Returns when the first report of the outage arrived from one of the present callers. */
+  /** Returns when the first call of the outage failed for one of the present callers. */
   *findingBeginning(): Sliced<number> {
     const atInstances = this.periods('instance');
     // A caller that restarts after its first report opens no period of an alarm, although all its calls have failed.
@@ -69,7 +69,8 @@ export class CallPast {
       if (sinceMs - earlier.atMs < currentMs || (yield* this.#resumesAt(sinceMs, earlier, atInstances)))
         sinceMs = earlier.sinceMs;
     }
-    return sinceMs;
+    const following = [...this.#current, ...all].filter((each) => each.sinceMs >= sinceMs);
+    return following.reduce((first, each) => Math.min(first, each.firstFailureMs), sinceMs);
   }
 
   /** Returns since when the site of an instance has failed each of its present callers at the present rate. */
@@ -89,7 +90,7 @@ export class CallPast {
         if (hasGrown(earlier, latest)) break;
         first = earlier;
       }
-      steadyMs = Math.max(steadyMs ?? 0, first.openedMs);
+      steadyMs = Math.max(steadyMs ?? 0, first.steadyMs);
     }
     return steadyMs;
   }
@@ -100,12 +101,15 @@ export class CallPast {
     return this.#periods[kind];
   }
 
+  /** Returns the environment of a called instance, '' if it has none, or `undefined` if that is not known any more. */
+  findEnvironmentOf({ id, calledIn }: Pick<Run, 'id' | 'calledIn'>): string | undefined {
+    if (calledIn !== undefined) return calledIn;
+    const instance = this.#records.catalog.headerOf(this.#service, id) ?? this.#departed().get(id);
+    return instance && (instance.registration.metadata.environment ?? '');
+  }
+
   #read(kind: PeriodKind): readonly FailingPeriod[] {
-    const listed = this.#records.catalog.service(this.#service);
-    const environmentOf = ({ id, calledIn }: Run): string | undefined => {
-      const instance = calledIn === undefined && (listed?.headerOf(id) ?? this.#departed().get(id));
-      return instance ? (instance.registration.metadata.environment ?? '') : calledIn;
-    };
+    const environmentOf = (run: Run): string | undefined => this.findEnvironmentOf(run);
     const keyOf = ({ caller }: Run) => `${caller.name}/${caller.environment}`;
     const [callers, environments] = [new Set(this.#current.map(keyOf)), new Set(this.#current.map(environmentOf))];
     return (this.#records.calls?.callReports.periodsOf(this.#service, kind) ?? []).filter(

@@ -3,7 +3,7 @@
 import { groupBy } from '../../../shared/base/groups.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { type CallFailure, callFailures, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
-import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { instanceLabel, isGeneratedId } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
@@ -86,5 +86,6 @@ export const sumOf = (all: Reports, field: 'calls' | 'failures' | 'unsent' | `fi
 
 export function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<StoredCallReport, 'name' | 'id'>): string {
   const instance = catalog.find(name, id);
-  return instance ? instanceLabel(instance.registration) : id;
+  if (instance) return instanceLabel(instance.registration);
+  return isGeneratedId(id) ? `an earlier instance of ${name}` : id;
 }

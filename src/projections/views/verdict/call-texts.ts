@@ -4,6 +4,7 @@ import { append, groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type CallerShortage, isAlarming, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
@@ -75,7 +76,7 @@ export function* describingCalls(
   ];
   const past = new CallPast(records, service, incoming);
   // The time belongs to the calls to the service if there are any, and else to its own calls.
-  const ownMs = [...cutOff.map(({ sinceMs }) => sinceMs), beginningOf(records.calls, short, 'unsent')];
+  const ownMs = [...cutOff.map(({ firstFailureMs }) => firstFailureMs), beginningOf(records.calls, short, 'unsent')];
   const sinceMs =
     incoming.length > 0 ? yield* past.findingBeginning() : ownMs.reduce((one, other) => Math.min(one, other));
   const instances = distinct(failing).slice(0, maxNames);
@@ -169,15 +170,18 @@ export const labelsOf = (catalog: ReadonlyCatalog, all: Reports): readonly strin
 
 /** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
 export function* findingPastCalls(
-  { catalog, calls }: Omit<CallRecords, 'history'>,
+  records: CallRecords,
   service: string,
   covers: Covers,
 ): Sliced<{ at: string; text: string }[]> {
+  const { catalog, calls } = records;
+  const past = new CallPast(records, service, []);
   const byRegistration = new Map<string, StoredCallReport[]>();
   for (const callReport of [...(calls?.callReports.about(service) ?? [])]) {
     if (slice.isOver()) yield;
     const { id, lease_id, failures, caller } = callReport;
-    const { environment } = catalog.service(service)?.headerOf(id)?.registration.metadata ?? caller;
+    const calledIn = past.findEnvironmentOf(callReport) ?? caller.environment;
+    const environment = (calledIn || undefined) as Environment | undefined;
     const isAlarm = isAlarming(callReport, calls?.nowMs ?? 0) && servingSubjectOf(catalog, callReport);
     if (failures > 0 && !isAlarm && covers(environment)) append(byRegistration, `${id}/${lease_id}`, callReport);
   }

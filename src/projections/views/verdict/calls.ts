@@ -1,6 +1,6 @@
 /** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls-reference.md). */
 
-import { append } from '../../../shared/base/groups.ts';
+import { append, groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import {
   type CallReports,
@@ -16,9 +16,11 @@ import {
 } from '../../../shared/model/causes/call-reports.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { Reports } from './call-shares.ts';
 
@@ -40,6 +42,7 @@ export interface CallFinding {
    * - `fails_some`, `suffers_some`: like `fails` and `suffers`, for lasting failures that raise no alarm.
    * - `unsent`: the caller could not send calls to the service, because of a shortage of its own.
    * - `short`: that caller belongs to the service.
+   * - `foreign`: an instance of the service fails a caller that has crossed the boundary of another environment.
    */
   readonly role:
     | 'fails'
@@ -51,7 +54,8 @@ export interface CallFinding {
     | 'fails_some'
     | 'suffers_some'
     | 'unsent'
-    | 'short';
+    | 'short'
+    | 'foreign';
   /** The host of a failing instance. */
   readonly host?: FailingHost | undefined;
   readonly environment: Environment | undefined;
@@ -116,6 +120,7 @@ export function* weighingCalls(catalog: ReadonlyCatalog, calls: CallEvidence): S
   yield* addingLasting(weighing, [...byCaller.values()].flat());
   yield* addingShortages(weighing, unsent.values());
   yield* addingHosts(weighing);
+  yield* addingCrossing(weighing);
   if (read >= sharing.fromReports) shared.set(callReports, { atMs: nowMs, findings: weighing.findings });
   else shared.delete(callReports);
   return weighing.findings;
@@ -206,7 +211,10 @@ export function beginningOf(calls: CallEvidence | undefined, all: Reports, kind:
   const oneOfEach = new Map(all.map((each) => [`${each.caller.name}/${each.name}/${each.calledIn}`, each]));
   let firstMs = Number.POSITIVE_INFINITY;
   for (const each of oneOfEach.values())
-    firstMs = Math.min(firstMs, (calls && lastPeriodOf(calls.callReports, each, kind))?.sinceMs ?? each.reportedMs);
+    firstMs = Math.min(
+      firstMs,
+      (calls && lastPeriodOf(calls.callReports, each, kind))?.firstFailureMs ?? each.reportedMs,
+    );
   return firstMs;
 }
 
@@ -219,25 +227,58 @@ function* addingShortages(weighing: Weighing, callers: Iterable<readonly Current
   }
 }
 
+/** A call across a boundary is a fact about its caller. It raises no alarm, and the calls of a preview concern nobody else. */
+function* addingCrossing({ callReports, nowMs, catalog, findings }: Weighing): Sliced<void> {
+  for (const service of [...callReports.services()]) {
+    for (const callReport of callReports.crossingTo(service)) {
+      if (slice.isOver()) yield;
+      const called = isAlarming(callReport, nowMs) && servingSubjectOf(catalog, callReport);
+      if (!called) continue;
+      const environment = environmentOfCaller(catalog, callReport);
+      append(findings, callReport.caller.name, { role: 'suffers', callReport, environment });
+      if (!isPreview(environment))
+        append(findings, service, {
+          role: 'foreign',
+          callReport,
+          environment: called.registration.metadata.environment,
+        });
+    }
+  }
+}
+
 function* addingHosts({ findings, catalog }: Weighing): Sliced<void> {
   const hosts = new Map<string, FailingHost>();
-  for (const [service, all] of findings) {
-    const names = new Map<string, string | undefined>();
-    for (const [at, finding] of all.entries()) {
-      if (slice.isOver()) yield;
-      const { role, callReport } = finding;
-      if (role !== 'fails' && role !== 'fails_some') continue;
-      if (!names.has(callReport.id)) names.set(callReport.id, hostOf(servingSubjectOf(catalog, callReport)));
-      const name = names.get(callReport.id);
-      if (name === undefined) continue;
-      const host = hosts.get(name) ?? { name, services: new Set() };
-      hosts.set(name, host);
-      all[at] = { ...finding, host };
+  for (const [service, all] of [...findings]) {
+    const placed: CallFinding[] = [];
+    for (const [environment, own] of groupBy(all, (each) => each.environment ?? assumedEnvironment)) {
+      const hostNamed = (name: string): FailingHost => {
+        const host = hosts.get(`${environment} ${name}`) ?? { name, services: new Set() };
+        hosts.set(`${environment} ${name}`, host);
+        return host;
+      };
+      const names = yield* findingHostNames(catalog, own);
+      for (const finding of own) {
+        const name = isOfFailingInstance(finding) ? names.get(finding.callReport.id) : undefined;
+        placed.push(name === undefined ? finding : { ...finding, host: hostNamed(name) });
+      }
+      const [only, ...further] = new Set(names.values());
+      if (only && further.length === 0 && !own.some(({ role }) => role === 'suffers'))
+        hostNamed(only).services.add(service);
     }
-    const [only, ...further] = new Set(names.values());
-    if (only && further.length === 0 && !all.some(({ role }) => role === 'suffers'))
-      hosts.get(only)?.services.add(service);
+    findings.set(service, placed);
   }
+}
+
+const isOfFailingInstance = ({ role }: CallFinding): boolean => role === 'fails' || role === 'fails_some';
+
+/** Maps the id of each failing instance to the name of its host. */
+function* findingHostNames(catalog: ReadonlyCatalog, findings: readonly CallFinding[]) {
+  const names = new Map<string, string | undefined>();
+  for (const { callReport } of findings.filter(isOfFailingInstance)) {
+    if (slice.isOver()) yield;
+    if (!names.has(callReport.id)) names.set(callReport.id, hostOf(servingSubjectOf(catalog, callReport)));
+  }
+  return names;
 }
 
 /** Every machine has these addresses, so they show nothing. */

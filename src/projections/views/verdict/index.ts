@@ -347,9 +347,8 @@ function hasRival(present: Environments): boolean {
   return present.has('staging') || present.has('development');
 }
 
-/** Production comes first if it needs attention, and then the worst state, with production first among equals. The previews come last. */
+/** The verdicts that need attention come first, and the previews last. Production leads its group, and then the worst state. */
 function rankOf({ state, needs_attention, environment }: EnvironmentVerdict): number {
-  if (isPreview(environment)) return worstFirst.length + worstFirst.indexOf(state);
-  if (needs_attention && environment === 'production') return -1;
-  return worstFirst.indexOf(state) - (environment === 'production' ? 0.5 : 0);
+  const group = isPreview(environment) ? 2 : needs_attention ? 0 : 1;
+  return group * (worstFirst.length + 1) + (environment === 'production' ? -1 : worstFirst.indexOf(state));
 }

@@ -5,17 +5,13 @@
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../../shared/model/overview.ts';
-import {
-  type EnvironmentVerdict,
-  namedEnvironmentOf,
-  verdictsOf,
-  verdictsOutsidePreviews,
-} from '../../../shared/model/verdict.ts';
+import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOutsidePreviews } from '../../../shared/model/verdict.ts';
 import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
+import { covering, listedAmong } from '../subject.ts';
 import { type Records, Verdicts } from './index.ts';
 import { beyondPreviews, distinctIn, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
@@ -34,11 +30,13 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     if (standsForNodes(service)) continue;
     const verdict = yield* verdicts.judging(service);
     const listed = beyondPreviews(catalog.service(service));
-    if (!listed && verdict.state === 'stopped' && !verdictsOf(verdict).some(({ vanished }) => vanished)) continue;
+
     const tallies = listed && (yield* tallying(listed));
     const all = verdictsOutsidePreviews(verdict);
     for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {
       const own = all.filter((each) => (each.environment ?? assumedEnvironment) === environment);
+      const hasEnded = own.every(({ state, vanished }) => state === 'stopped' && !vanished);
+      if (hasEnded && !listedAmong(listed, covering(environment))) continue;
       services.push(stateIn(service, environment, own, tallies));
     }
   }

@@ -14,7 +14,7 @@ import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nod
 import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
+import { bootedHostsOf, isExpiry, isRemoval } from '../../roster/observations.ts';
 import { environmentOf, isCrash } from './losses.ts';
 import { crashText, listOf, quoted } from './sentences.ts';
 
@@ -87,7 +87,7 @@ function describeChange(event: RegistryEvent, replaced: Instance, removal?: Regi
 /** A process that was only cut off registers again too. A host agent does so after a move from Consul or a change of its files. */
 function showsRestart({ registration }: Instance, replaced: Instance, removal?: RegistryEvent): boolean {
   if (isNodeInstance(registration) || registration.source !== replaced.registration.source) return false;
-  if (removal) return removal.type !== 'expired';
+  if (removal) return !isExpiry(removal);
   return isTakenAsUp(replaced) && !replaced.presumed && nodeNameOf(registration) === undefined;
 }
 
@@ -106,7 +106,7 @@ function describeBoot(instance: Instance, previous: Instance): Description {
 }
 
 function describeRemoval(event: RegistryEvent): Description {
-  if (event.type === 'expired') return { kind: 'failure', words: 'expired' };
+  if (isExpiry(event)) return { kind: 'failure', words: 'expired' };
   if (isCrash(event)) return { kind: 'crash', words: crashText(event.reason) };
   const { kind } = readReason(event.reason) ?? {};
   return { kind: 'stop', words: kind === 'exit' || kind === 'stopped' ? 'stopped' : 'deregistered' };

@@ -2,7 +2,12 @@
 
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
-import { currentMs, reportEveryMs, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
+import {
+  currentMs,
+  recordingMs,
+  reportEveryMs,
+  type StoredCallReport,
+} from '../../../shared/model/causes/call-reports.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { FailingLink } from '../facts/calls.ts';
@@ -88,7 +93,9 @@ export class DependencySearch {
     const instance = reached && this.#sources.catalog.service(reached.name)?.headerOf(reached.id);
     // A call that ends in a timeout has begun to fail long before it is reported.
     const hasWaited = callReports.some(({ failure }) => failure === 'timeout' || failure === '504');
-    return instance && { instance, earliestMs: sinceMs - (hasWaited ? timeoutSlackMs : 0), latestMs: sinceMs };
+    return (
+      instance && { instance, earliestMs: sinceMs - (hasWaited ? timeoutSlackMs : 0), latestMs: sinceMs + recordingMs }
+    );
   }
 
   /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */

@@ -1,7 +1,7 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
 import type { FailingPeriod } from '../../../shared/model/causes/call-reports.ts';
-import { reportEveryMs } from '../../../shared/model/causes/call-reports.ts';
+import { recordingMs, reportEveryMs } from '../../../shared/model/causes/call-reports.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
@@ -15,7 +15,7 @@ import type { ServicePast } from './past-rosters.ts';
 import type { Guesses } from './summary.ts';
 import { shortlyMs } from './timeline.ts';
 
-/** The first reports of different callers about one moment arrive this far apart. */
+/** Different callers meet one failure this far apart. */
 const nearMs = reportEveryMs / 2;
 
 /** Returns `undefined` unless instances of the service have an alarm that no problem of their node explains. */
@@ -44,7 +44,7 @@ export async function findCausesOfCalls(
   // Nothing that happened after the beginning is a suspect for it.
   const release = own
     .flatMap((fact) => fact.release ?? [])
-    .findLast(({ atMs }) => atMs <= sinceMs && sinceMs <= atMs + shortlyMs);
+    .findLast(({ atMs }) => atMs <= sinceMs + recordingMs && sinceMs <= atMs + shortlyMs);
   const hasVersion = ({ registration }: InstanceHeader) =>
     registration.version === release?.instance.registration.version;
   const periods = new CallPast(sources, service, callReports).periods('instance');
@@ -62,10 +62,11 @@ function isOnStatedNode(instance: InstanceHeader | undefined, facts: readonly Fo
 /** Returns the registrations whose failures began the alarm. Some of them may be gone. */
 function listFirstFailed(past: ServicePast, periods: readonly FailingPeriod[], sinceMs: number): InstanceHeader[] {
   return periods
-    .filter((period) => Math.abs(period.sinceMs - sinceMs) < nearMs)
+    .filter((period) => Math.abs(period.firstFailureMs - sinceMs) < nearMs)
     .flatMap(
       ({ lease_id }) =>
-        past.events.findLast(({ instance, atMs }) => instance.leaseId === lease_id && atMs <= sinceMs)?.instance ??
+        past.events.findLast(({ instance, atMs }) => instance.leaseId === lease_id && atMs <= sinceMs + recordingMs)
+          ?.instance ??
         past.initial.find((each) => each.leaseId === lease_id) ??
         [],
     );

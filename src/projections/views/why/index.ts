@@ -205,7 +205,7 @@ function locateFailedCalls(
     return isAsked && isInTime && isRepeated(each) && each.sinceMs > outageEndMs;
   });
   if (!period) return undefined;
-  const { caller, calledIn, sinceMs, atMs: untilMs } = period;
+  const { caller, calledIn, firstFailureMs: sinceMs, atMs: untilMs } = period;
   const sentence = phrase`${caller.name} reported failing calls to ${service} from ${timeOf(sinceMs)} to ${timeOf(untilMs)}.`;
   return {
     environment: (calledIn || undefined) as Environment | undefined,
@@ -271,7 +271,7 @@ function addGuesses(account: Account, guesses: Guesses, registry: RegistryFacts)
 }
 
 async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
-  const { catalog, reader } = sources;
+  const { reader } = sources;
   const investigation = await investigate(sources, inquiry);
   const { outage, timeline, past, environment } = investigation;
   const account = outage
@@ -282,7 +282,7 @@ async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
   const count = `${usual > serving ? `${serving} of ` : ''}${counted(Math.max(usual, serving), 'instance')}`;
   // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
   const calls = sources.calls && { ...sources.calls, nowMs: Number.POSITIVE_INFINITY };
-  const failedCalls = await reader.run(findingPastCalls({ catalog, calls }, inquiry.service, timeline.covers));
+  const failedCalls = await reader.run(findingPastCalls({ ...sources, calls }, inquiry.service, timeline.covers));
   const isNear = ({ at }: Pick<Fact, 'at'>) => Math.abs(Date.parse(at) - (inquiry.atMs ?? 0)) <= shortlyMs;
   const ofCalls = outage ? undefined : locateFailedCalls(sources.calls, inquiry, timeline);
   const statements = toStatements('history', [

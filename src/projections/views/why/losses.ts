@@ -4,7 +4,7 @@ import { isServing, standingOf } from '../../../shared/replicated/conditions.ts'
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { fateAfter, isRemoval } from '../../roster/observations.ts';
+import { fateAfter, isLoss, isRemoval } from '../../roster/observations.ts';
 import { graceMs } from '../../roster/roster.ts';
 
 /**
@@ -104,7 +104,7 @@ function kindOfUnknown({ type, instance: { registration, checks }, actor }: Regi
 
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
 export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: number): boolean {
-  if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
+  if (!isStart || (removal && isLoss(removal))) return false;
   return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < graceMs;
 }
 

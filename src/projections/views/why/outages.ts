@@ -6,6 +6,7 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import { isLoss } from '../../roster/observations.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { claimsFor, placeOf, type ReachFacts } from '../reach.ts';
 import type { Covers } from '../subject.ts';
@@ -14,7 +15,6 @@ import { inReportOrder } from '../verdict/needs.ts';
 import {
   earliestMsOf,
   environmentOf,
-  isCrash,
   isFailureKind,
   isOnlyStarting,
   isUnknownKind,
@@ -175,7 +175,7 @@ function* describingDowntime(timeline: Timeline, own: Downtime, isCurrent: boole
     const isRecent = !hasLeft(loss) || (begin?.atMs ?? 0) - ((loss.removal ?? loss.event)?.atMs ?? 0) <= shortlyMs;
     // An instance that somebody had removed on purpose has nothing to do with a later drain, unless its release failed.
     const isWithdrawn =
-      loss.removal?.type === 'deregistered' && !isCrash(loss.removal) && loss.removal.revision < revision;
+      loss.removal?.type === 'deregistered' && !isLoss(loss.removal) && loss.removal.revision < revision;
     const isUnrelated = first.loss.kind === 'drain' && isWithdrawn && !loss.release;
     return isOpen && isRecent && !isUnrelated;
   });

@@ -2,8 +2,10 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
@@ -110,7 +112,14 @@ export class RelatedChanges {
     const { name, metadata } = instance.registration;
     const { service, environment } = this.#problem;
     if (name === service) return (metadata.environment ?? assumedEnvironment) === (environment ?? assumedEnvironment);
-    return reaches(this.#sources, environment, instance);
+    return reaches(this.#sources, environment, instance) || this.#isForeignCaller(instance);
+  }
+
+  #isForeignCaller({ registration: { name, metadata } }: InstanceHeader): boolean {
+    const { service, callers } = this.#problem;
+    const crossing = callers.includes(name) ? [...(this.#sources.calls?.callReports.crossingTo(service) ?? [])] : [];
+    const isOwn = ({ caller }: StoredCallReport) => caller.name === name && caller.environment === metadata.environment;
+    return !isPreview(metadata.environment) && crossing.some(isOwn);
   }
 
   #notePlaces({ registration }: InstanceHeader): void {

@@ -11,6 +11,7 @@ import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
 import { hideSecrets, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
+import { isExpiry } from '../../roster/observations.ts';
 import { continuesDrain, isCrash, isSourceExpiry, type Loss } from './losses.ts';
 
 const maxQuotedCharacters = 200;
@@ -130,7 +131,7 @@ export function removalClauseOf(event: RegistryEvent, labels = [labelOf(event.in
       ? phrase`the source ${source} removed ${subject}`
       : phrase`${subject} ${was} removed when the source ${source} was deleted${byWhom(event)}`;
   }
-  if (type === 'expired') {
+  if (isExpiry(event)) {
     return phrase`${subject} ${was} removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }
   if (type !== 'deregistered') return phrase`${subject} ${was} moved to another environment${byWhom(event)}`;

@@ -9,6 +9,7 @@ import {
   typed,
   type Wording,
 } from '../../../shared/base/text/phrases.ts';
+import { recordingMs } from '../../../shared/model/causes/call-reports.ts';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
@@ -128,8 +129,8 @@ export function describeGuesses(guesses: Guesses, registry: RegistryFacts): Word
     release && `Version ${release.instance.registration.version} ${role(!root && !gap)}.`,
     ...[...earlier].slice(0, maxEarlier).map(([name, { failedMs, trouble }]) => {
       const own = trouble.instance.registration.name;
-      const began = trouble.loss ? `${own} began to fail` : `failing calls to ${own} were first reported`;
-      return phrase`${name} went down at ${timeOf(failedMs)}, and ${began} at ${timeOf(trouble.latestMs)}.`;
+      const began = trouble.loss ? `${own} began to fail` : `calls to ${own} began to fail`;
+      return phrase`${name} went down at ${timeOf(failedMs)}, and ${began} at ${timeOf(trouble.latestMs - (trouble.loss ? 0 : recordingMs))}.`;
     }),
   ];
 }

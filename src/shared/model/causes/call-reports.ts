@@ -54,6 +54,8 @@ export interface InstanceCalls {
   readonly mixed_failures?: boolean | undefined;
   /** The kind of the latest failure. It is absent if no call has failed. */
   readonly failure?: CallFailure | undefined;
+  /** How long before this report the first of its new failures happened, in milliseconds. A caller can omit it. */
+  readonly first_failure_age_ms?: number | undefined;
   /** The attempts that failed for a shortage of the caller. They say nothing about the instance, so `calls` omits them. */
   readonly unsent?: number | undefined;
   /** What the latest of those attempts has lacked. */
@@ -67,7 +69,7 @@ export interface CallReport {
 }
 
 /** What one caller has reported last about one instance. The times are on the wall clock of the receiving member. */
-export interface StoredCallReport extends InstanceCalls {
+export interface StoredCallReport extends Omit<InstanceCalls, 'first_failure_age_ms'> {
   readonly caller: CallingService;
   /** The address from which the report came. */
   readonly address: string;
@@ -76,6 +78,8 @@ export interface StoredCallReport extends InstanceCalls {
   readonly atMs: number;
   /** When the first of the successive reports arrived in which at least half of the calls had failed, or else `atMs`. */
   readonly sinceMs: number;
+  /** When the first call failed that the report at `sinceMs` has counted. It is `sinceMs` if the caller has not said that. */
+  readonly firstFailureMs: number;
   /** When the latest report arrived, to which `unsent` belongs. It is after `atMs` if that report had no failure. */
   readonly reportedMs: number;
   /** The counts of the report at `reportedMs`, if it had no failure and the other counts are from an earlier report. */
@@ -99,15 +103,20 @@ export type PeriodKind = 'instance' | 'service' | 'some' | 'unsent' | 'answers';
 export interface FailingPeriod
   extends Pick<
     StoredCallReport,
-    'caller' | 'calledIn' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs'
+    'caller' | 'calledIn' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs' | 'firstFailureMs'
   > {
   /** When the first and the latest of these reports arrived. The failures can be older than `openedMs`, at another rate. */
   readonly openedMs: number;
+  /** When the failures of the report at `openedMs` began. */
+  readonly steadyMs: number;
   readonly atMs: number;
 }
 
 /** Reports are successive, and the latest one is current, within this time. So one lost report ends no alarm. */
 export const currentMs = 25_000;
+
+/** The record of a crash or a release can come this much later than the first call that it has made fail. */
+export const recordingMs = 2_000;
 
 /** An alarm needs this many failures in one report. */
 export const minFailures = 5;
@@ -159,6 +168,11 @@ export interface CallReports {
   services(): Iterable<string>;
   /** Returns at most one call report for each pair of a caller and an instance of the service. */
   about(service: string): Iterable<StoredCallReport>;
+  /**
+   * Works like `about` for the calls that have crossed the boundary of an environment. They are no evidence against the
+   * called service, so `about` and the periods omit them.
+   */
+  crossingTo(service: string): Iterable<StoredCallReport>;
   /** Returns the periods of failing calls to a service, oldest first. They stay until no call has failed for an hour. */
   periodsOf(service: string, kind: PeriodKind): readonly FailingPeriod[];
   /** Returns the call reports of one caller about all services. */

@@ -28,6 +28,9 @@ const instanceCalls = z
         .enum(callFailures, `must be one of the texts ${callFailures.join(', ')}`)
         .optional()
         .describe('The kind of the latest failure. It is required if a call has failed.'),
+      first_failure_age_ms: count
+        .optional()
+        .describe('How many milliseconds before this report the first of its new failures happened.'),
       unsent: count
         .optional()
         .describe('The number of further attempts that the caller could not send, because of its own shortage.'),

@@ -6,7 +6,7 @@
 import { conditionOfAny, standingOf } from '../conditions.ts';
 import { areOneService, meantByName } from '../consul/spellings.ts';
 import { type InstanceHeader, type RegistrationHeader, unpackRegistration } from '../instance-header.ts';
-import { instanceLabel } from '../nodes/instance-names.ts';
+import { labelById } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { minimumIn, minUpOf } from './min-up.ts';
@@ -182,7 +182,7 @@ export function countOf(
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
   const named = [...firstCounting, ...firstUncounted].map(({ instance }) => registrationOf(instance));
   const labels = [subject, ...named.map(unpackRegistration)]
-    .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : instanceLabel(each)] as const)
+    .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : labelById(each)] as const)
     .filter(([id, label]) => id !== label && label.length <= maxLabelCharacters);
   return {
     service: subject.name,

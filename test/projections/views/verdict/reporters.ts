@@ -102,7 +102,7 @@ type Answer = readonly [shown: unknown, expected: unknown] | null;
 
 const nodeOf = ({ graph, service }: Question) =>
   [...graph.services, ...graph.missing].find(({ name }) => name === service);
-const isListed = ({ world, service, environment }: Question) =>
+const isListed = ({ world, service, environment }: Pick<Question, 'world' | 'service' | 'environment'>) =>
   world.state.catalog.service(service)?.meets({ environment }) === true;
 
 /** Returns the second column of a service's row, without the evidence after the verdict. */
@@ -205,18 +205,15 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   'the metrics of services'({ world, service, environment, verdict }) {
     if (environment) return null;
     const own = inOneGo(findingServiceStates(world.records)).services.filter((each) => each.service === service);
-    const hasSeries =
-      verdict.state !== 'stopped' ||
-      world.state.catalog.has(service) ||
-      verdictsOf(verdict).some(({ vanished }) => vanished);
+    const hasSeries = (each: Verdict) =>
+      each.state !== 'stopped' ||
+      each.vanished ||
+      isListed({ world, service, environment: each.environment ?? 'production' });
     return [
       own.map(({ environment, state, instances }) => [environment, state, instances.serving, instances.failed]),
-      (hasSeries ? verdictsOf(verdict) : []).map((each) => [
-        each.environment ?? 'production',
-        each.state,
-        each.serving,
-        each.failed,
-      ]),
+      verdictsOf(verdict)
+        .filter(hasSeries)
+        .map((each) => [each.environment ?? 'production', each.state, each.serving, each.failed]),
     ];
   },
   async 'the tool what_breaks'(question) {

@@ -274,7 +274,7 @@ describe('a dependency that is down', () => {
   });
 
   test.each<[string, number, () => unknown, string]>([
-    ['calls', 60, () => world.call(payFails), 'failing calls to pay were first reported'],
+    ['calls', 60, () => world.call(payFails), 'calls to pay began to fail'],
     ['instances', 700, () => [world.crash('pay/pay-1'), world.crash('pay/pay-2')], 'pay began to fail'],
   ])('is stated with both times if %s fail %i s later', async (_, seconds, fail, words) => {
     for (const n of [1, 2, 3]) world.crash(`cache/cache-${n}`);

@@ -291,7 +291,7 @@ describe('the search for causes', () => {
     world.call({ [caller]: { 'pay-1': got500, 'pay-2': got500 } });
     const { cause, summary } = await why('pay');
     expect(cause).toBeUndefined();
-    expect(summary).toMatch(/db went down at \S+, and failing calls to pay were first reported at /);
+    expect(summary).toMatch(/db went down at \S+, and calls to pay began to fail at /);
   });
 
   test.each<[string, () => unknown, string | undefined]>([

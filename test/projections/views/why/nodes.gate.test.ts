@@ -180,6 +180,14 @@ describe('a node in the reports', () => {
     });
   });
 
+  it('is explained as a node if the question names it', async () => {
+    const hosts = new Hosts();
+    hosts.killWeb4();
+    expect((await hosts.why('web-4')).summary).toMatch(
+      /^web-4 is a node, and not a service\. The node web-4 has needed attention/,
+    );
+  });
+
   it('needs no attention when it has returned, and still explains the outage', async () => {
     const hosts = new Hosts();
     for (let times = 0; times < 3; times++) {

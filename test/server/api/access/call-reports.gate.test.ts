@@ -4,6 +4,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { LocalRegistry } from '../../../../src/member/service/local-registry.ts';
+import type { StoredCallReport } from '../../../../src/shared/model/causes/call-reports.ts';
 import { type MemberApis, startMemberApis } from './member-apis.ts';
 
 let apis: MemberApis;
@@ -38,12 +39,17 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     return client.calls.reportCalls(report).finally(() => client.close());
   }
 
-  test('the member keeps only what concerns known instances that the caller reaches', async () => {
+  test('the member keeps only what concerns known instances, and keeps apart the calls across a boundary', async () => {
     const registry = apis.registry as LocalRegistry;
     const { revision } = registry.position();
     const kept = [failed(), failed('gone')];
     await send({ caller, instances: [...kept, failed('billing', 'production'), failed('billing', 'x'), failed('x')] });
-    expect(registry.callReports.from(caller)).toMatchObject(kept.map((each) => ({ ...each, address: '127.0.0.1' })));
+    const { callReports } = registry;
+    const ofCaller = (all: readonly StoredCallReport[]) => all.filter((each) => each.caller.id === way);
+    const known = [...callReports.about('billing'), ...callReports.about('gone')];
+    expect(ofCaller(known)).toMatchObject(kept.map((each) => ({ ...each, address: '127.0.0.1' })));
+    expect(ofCaller(callReports.crossingTo('billing'))).toMatchObject([{ id: 'production' }]);
+    expect(callReports.from(caller)).toHaveLength(3);
     expect(registry.position().revision).toBe(revision);
   });
 
@@ -62,7 +68,13 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
   });
 
   test('a report can count the first attempts', async () => {
-    const counts = { ...failed(), first_attempts: 2, first_failures: 0, mixed_failures: true };
+    const counts = {
+      ...failed(),
+      first_attempts: 2,
+      first_failures: 0,
+      mixed_failures: true,
+      first_failure_age_ms: 900,
+    };
     await expect(send({ caller, instances: [counts] })).resolves.toBeUndefined();
   });
 

@@ -26,6 +26,7 @@ const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   'container-changed': ['the container no longer defines this service'],
   'containers-disabled': ['the agent was started without --containers'],
   'replaced-by-new-id': ['a new id has taken its address'],
+  'stayed-critical': ['its check stayed critical', {}],
   'no-heartbeat': ['no heartbeat'],
   'agent-silent': ['the agent of web-4 stopped sending heartbeats', { node: 'web-4' }],
   'check-failed': ['check web failed: HTTP 503', { check: 'web', output: 'HTTP 503' }],

@@ -65,21 +65,17 @@ export class TroubleReported {
     if (changing.length === 0) this.#judgeServing(serving, reports);
   }
 
-  /** Reports count ids. A killed worker stays listed within its bound, and an earlier id stays for ever. */
-  #judgeServing(serving: readonly Place[], { verdict, why }: Reports): void {
+  /** Reports count processes. Only a killed worker that registers itself stays counted within its bound. */
+  #judgeServing(serving: readonly Place[], { verdict }: Reports): void {
     const { story, truth } = this.#fleet;
-    const { label, workers, keepsEarlierIds, unchanged } = this.#service;
+    const { label, workers, unchanged } = this.#service;
     // Only some interfaces give traffic to an instance with a warning, so it may count or not.
     const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length * workers;
-    const mayHaveDeadIds = (place: Place) => keepsEarlierIds || hasBefallen(truth, place, ['killed'], truth.nowMs);
+    const mayHaveDeadIds = (place: Place) => !unchanged && hasBefallen(truth, place, ['killed'], truth.nowMs);
     const most = sum(serving.map((place) => (mayHaveDeadIds(place) ? Math.max(workers, place.ids.length) : workers)));
     const count = verdict?.serving ?? 0;
     const message = `${label} reads "${verdict?.state}" with ${count} serving, but ${serving.length * workers} serve`;
     story.expect('4-wrong-count', count >= least && count <= most, message);
-    // Without a check, the registry cannot tell which of the processes run.
-    if (!keepsEarlierIds || unchanged === 'none' || count <= serving.length) return;
-    const processes = serving.length === 1 ? 'one process' : `${serving.length} processes`;
-    story.expect('4-processes-untold', why.summary.includes(`only ${processes}`), `${message}, and why omits that`);
   }
 
   /** A scale-in shortly before a boot looks like a process that the reboot has lost, and may raise the same alarm. */
@@ -93,20 +89,20 @@ export class TroubleReported {
   }
 
   /** The count must show a loss whatever has caused it, and must show no loss of an instance that never was usual. */
-  #judgeCount({ places, serving, changing, usual }: Capacity, { verdict, why }: Reports): void {
+  #judgeCount({ serving, changing, usual }: Capacity, { verdict, why }: Reports): void {
     const { story } = this.#fleet;
     const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
     const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
-    const { workers, hasNewIds, keepsEarlierIds } = this.#service;
+    const { workers, hasNewIds } = this.#service;
     // The instances of a recent scale-out count too if they have failed, because the reports then name them.
     const named = Math.min(usual.peak * workers, (verdict?.serving ?? 0) + (verdict?.failed ?? 0));
-    const most = keepsEarlierIds ? places.flatMap(({ ids }) => ids).length : Math.max(usual.most * workers, named);
+    const most = Math.max(usual.most * workers, named);
     if (changing.length === 0) story.expect('4-invented-loss', stated <= most, `${states}, which is at most ${most}`);
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;
     // Within its bound, a dead process still counts beside a successor with a new id, so only the vacancy shows the loss.
-    // The earlier id of an unchanged program has no such bound.
-    const mayCountTwice = hasNewIds && (changing.length > 0 || keepsEarlierIds) && stated === 0;
+
+    const mayCountTwice = hasNewIds && changing.length > 0 && stated === 0;
     const isCounted =
       (stated >= usual.least || mayCountTwice) && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
     story.expect('4-loss-unstated', isCounted, `${states}, although it lacks ${lacking} of ${usual.least}`);

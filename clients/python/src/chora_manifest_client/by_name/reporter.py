@@ -47,6 +47,8 @@ class _Tally:
         #: The failures in a row that earlier reports have had. Carrying successes too would hide an outage.
         self.carried = 0
         self._failure, self._failed_at = "", 0.0
+        #: The time of the first failure since the previous report.
+        self._first_failed_at = 0.0
         self._unsent, self._shortage = 0, ""
         #: The time of the latest failure that an earlier report has had.
         self._reported_at = 0.0
@@ -66,6 +68,8 @@ class _Tally:
             self._first.change_kind()
         if is_first:
             self._first.count(has_failed=True)
+        if not self._failures:
+            self._first_failed_at = now
         self._calls += 1
         self._failures += 1
         self._failures_in_a_row += 1
@@ -95,6 +99,8 @@ class _Tally:
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
         counts.update(calls=self._calls + carried, failures=self._failures + carried, **self._first.take(carried > 0))
         self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _MAX_GAP_SECONDS else 0
+        if self._failures:
+            counts.update(first_failure_age_ms=int((now - self._first_failed_at) * 1000))
         if self._unsent:
             counts.update(unsent=self._unsent, shortage=self._shortage)
         self._calls = self._failures = self._unsent = 0
@@ -190,6 +196,8 @@ def _add_counts(one: Fields, other: Fields) -> Fields:
     sums = {field: one[field] + other[field] for field in numbers if field in one and field in other}
     if one["failures"] and other["failures"] and one["failure"] != other["failure"]:
         sums["mixed_failures"] = True
+    if "first_failure_age_ms" in one and "first_failure_age_ms" in other:
+        sums["first_failure_age_ms"] = max(one["first_failure_age_ms"], other["first_failure_age_ms"])
     return {**one, **other, **sums}
 
 
