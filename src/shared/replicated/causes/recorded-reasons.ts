@@ -43,6 +43,8 @@ interface Fields {
   'containers-disabled': object;
   /** The program has registered with a new id, and nothing shows how its earlier process ended. */
   'replaced-by-new-id': object;
+  /** A host agent has applied `DeregisterCriticalServiceAfter`. */
+  'stayed-critical': object;
   'no-heartbeat': object;
   'mass-silence': object;
   'agent-silent': { node: string };
@@ -117,6 +119,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   'container-changed': fixed('the container no longer defines this service'),
   'containers-disabled': fixed('the agent was started without --containers'),
   'replaced-by-new-id': fixed('a new id has taken its address'),
+  'stayed-critical': fixed('its check stayed critical'),
   'no-heartbeat': fixed('no heartbeat'),
   'mass-silence': fixed('most hosts fell silent together'),
   'agent-silent': worded(({ node }) => silenceText(node), /^the agent of (?<node>.+) stopped sending heartbeats$/),
