@@ -207,6 +207,16 @@ export class HostAgent {
     return { status: 500, headers: textHeaders, body: Buffer.from(`${cause.message}\n${reply.body}`) };
   }
 
+  /** Reports in the log and to the members that the token file cannot be used. The cause `null` ends the problem. */
+  noteTokenProblem(cause: string | null): void {
+    const { log } = this.#options;
+    if (cause) log.warn({ cause }, 'the token file cannot be used, so the agent keeps its last token');
+    else log.info({}, 'the token file can be used again');
+    void this.#inTurn(async () => {
+      if (!this.#isStopped) this.#services.showTokenProblem(cause);
+    });
+  }
+
   /** Reads the files again. @throws if a file has an error; nothing has changed then */
   reload(): Promise<void> {
     const { readConfig, log } = this.#options;

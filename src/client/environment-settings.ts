@@ -1,9 +1,11 @@
-import { literalProblem, secretsIn } from '../shared/base/text/literal-text.ts';
+import { followFile } from '../shared/base/followed-file.ts';
+import { literalProblem } from '../shared/base/text/literal-text.ts';
 import { decodeSavedText } from '../shared/base/text/saved-text.ts';
 import { invalidParameter } from '../shared/replicated/errors.ts';
 import { expiryCheck } from './calls/expiry-warnings.ts';
 import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';
+import { followToken, readToken } from './calls/token-file.ts';
 import { warn, warnFirst } from './calls/warnings.ts';
 
 /** The token in `MANIFEST_AUTH_TOKEN`, or else in the file that `MANIFEST_AUTH_TOKEN_FILE` names. */
@@ -11,7 +13,7 @@ export function tokenFromEnvironment(): TokenSource {
   const { MANIFEST_AUTH_TOKEN: token, MANIFEST_AUTH_TOKEN_FILE: file } = globalThis.process?.env ?? {};
   const problem = token ? literalProblem(token.trim()) : null;
   if (problem !== null) warnFirst(`MANIFEST_AUTH_TOKEN: ${problem}`, 'ManifestSettingsWarning');
-  return token || (file ? createTokenReader(file) : undefined);
+  return token || (file ? followTokenVariable(file) : undefined);
 }
 
 /**
@@ -39,9 +41,9 @@ export function readCertificates(file: string, setting: string): () => string {
     if (text.includes('-----END CERTIFICATE-----')) return text;
     throw new Error('it has no certificate in PEM');
   };
-  let latest: string;
+  let first: string;
   try {
-    latest = read();
+    first = read();
   } catch (error) {
     const message = `${setting} "${file}" cannot be used: ${(error as Error).message}. "chora-manifest ca" prints the CA of a cluster.`;
     throw invalidParameter('ca', message);
@@ -50,36 +52,31 @@ export function readCertificates(file: string, setting: string): () => string {
   const checkExpiry =
     expiryChecks.get(where) ?? expiryCheck('authorities', where, (text) => warn(text, 'ManifestSettingsWarning'));
   expiryChecks.set(where, checkExpiry);
-  checkExpiry(latest);
-  let readAtMs = performance.now();
+  checkExpiry(first);
+  const certificates = followFile(first, {
+    read,
+    everyMs: caEveryMs,
+    onProblem(cause) {
+      if (cause)
+        warn(`${where} cannot be used: ${cause}. The last certificates stay in use.`, 'ManifestSettingsWarning');
+    },
+  });
   return () => {
-    if (performance.now() - readAtMs < caEveryMs) return latest;
-    readAtMs = performance.now();
-    try {
-      latest = read();
-    } catch {
-      // The file is probably being replaced.
-    }
-    checkExpiry(latest);
-    return latest;
+    const pem = certificates();
+    checkExpiry(pem);
+    return pem;
   };
 }
 
-/** Reads the file for each request, because the token can be replaced. While it cannot be read, the last token is used. */
-function createTokenReader(file: string): () => string {
+/** The file need not exist yet, because a platform can deliver the token after the start of the program. */
+function followTokenVariable(file: string): () => string {
   // The value of the variable is not shown: it can be the token itself, by mistake.
-  const warn = (problem: string) => warnFirst(`MANIFEST_AUTH_TOKEN_FILE: ${problem}`, 'ManifestSettingsWarning');
-  let latest = '';
-  return () => {
+  const prefix = 'MANIFEST_AUTH_TOKEN_FILE: ';
+  return followToken('', () => {
     try {
-      const [first] = secretsIn(decodeSavedText(process.getBuiltinModule('node:fs').readFileSync(file)), warn);
-      if (first === undefined) throw new Error('the file has no token; write the token into it');
-      latest = first;
+      return readToken(file, (problem) => warnFirst(prefix + problem, 'ManifestSettingsWarning'));
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
-      const advice = literalProblem(file) ?? 'check its name and permissions';
-      if (latest === '') warn(code ? `the file cannot be read (${code}); ${advice}` : message);
+      throw new Error(prefix + (error as Error).message);
     }
-    return latest;
-  };
+  });
 }

@@ -89,15 +89,17 @@ test('a dry run warns of quotes in the token file, and does not show the token',
   expect(out).not.toContain('hush');
 });
 
-test('the token follows its file, and stays while the file is empty', () => {
+test('the token follows its file, and each time that the file is unusable is reported once', () => {
   const [file, time] = [fileWith('token', 'first\n'), new SteppedTime()];
-  const token = followTokenFile(file, time);
-  const tokens = ['', 'second'].map((text) => {
+  const causes: (string | null)[] = [];
+  const token = followTokenFile(file, time, { onMistake() {}, onProblem: (cause) => causes.push(cause) });
+  const tokens = ['', '', 'second', 'two words'].map((text) => {
     writeFileSync(file, text);
     time.nowMs += 1_000;
     return token();
   });
-  expect(tokens).toEqual(['first', 'second']);
+  expect(tokens).toEqual(['first', 'first', 'second', 'second']);
+  expect(causes).toEqual([expect.stringContaining('no token'), null, expect.stringContaining('a space')]);
 });
 
 test('the agent loads no server, no storage and no other command', () => {

@@ -27,8 +27,18 @@ async function started(file: object) {
   const agent = new HostAgent({ urls: [member.url], config, readConfig: async () => config, dataDirectory, log });
   onTestFinished(() => agent.stop());
   await agent.start();
-  return { warnings, get: async (path: string) => (await send(agent.httpPort ?? 0, `/v1/${path}`)).text };
+  return { agent, warnings, get: async (path: string) => (await send(agent.httpPort ?? 0, `/v1/${path}`)).text };
 }
+
+test('an unusable token file is in the log and in status until it works again', async () => {
+  const { agent, warnings } = await started({});
+  const status = async () => (await run(['status', '--url', member.url])).out;
+  agent.noteTokenProblem('the file cannot be read (EACCES)');
+  expect(warnings).toContainEqual(expect.stringContaining('token file cannot be used'));
+  await expect.poll(status, patiently).toMatch(/cannot use its token file.*EACCES/s);
+  agent.noteTokenProblem(null);
+  await expect.poll(status, patiently).not.toContain('token file');
+});
 
 const withMeta = (meta: object) => ({ service: { name: 'web', meta } });
 const long = Object.fromEntries([...'abcdefg'].map((key) => [key, 'x'.repeat(500)]));

@@ -32,8 +32,14 @@ class TokenInFile(unittest.TestCase):
             self.assertRaises(UnauthorizedError, self.register)
             self.file.write_bytes("# from the vault\r\nright\r\nnext\r\n".encode(encoding))
             self.assertEqual(self.register(), "a")
-        self.file.unlink()
-        self.assertEqual(self.register(), "a")
+        for _ in range(2):
+            self.file.unlink()
+            with self.assertLogs("chora_manifest_client", "WARNING") as logs:
+                self.assertEqual([self.register(), self.register()], ["a", "a"])
+            self.assertEqual(len(logs.output), 1)
+            self.assertRegex(logs.output[0], "cannot be read.*last token stays")
+            self.file.write_text("right")
+            self.register()
 
     def test_a_file_that_cannot_be_used_causes_a_warning(self) -> None:
         for content, cause in [(None, "cannot be read"), (b"\xfc", "UTF-8"), (b"", "no token"), (b'"right"', "quotes")]:

@@ -320,7 +320,10 @@ export class ContainerServices {
 
   #showProblems(): void {
     const ofEngine = this.#problems.get(engineKey);
-    this.#host.showProblems(ofEngine ? [ofEngine] : [...this.#problems.values()].slice(0, maxShownProblems));
+    this.#host.showProblems(
+      'containers',
+      ofEngine ? [ofEngine] : [...this.#problems.values()].slice(0, maxShownProblems),
+    );
   }
 }
 

@@ -1,7 +1,9 @@
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { shortLine } from '../../shared/base/text/printable.ts';
 import { textHeaders } from '../../shared/consul/agent-api.ts';
 import { invalid } from '../../shared/consul/fields.ts';
 import { refuseOtherNamespace } from '../../shared/consul/namespaces.ts';
+import { maxCauseCharacters } from '../../shared/model/nodes/refused-services.ts';
 import { leftOnPurpose } from '../../shared/replicated/nodes/departure.ts';
 import { type ContainerOptions, EngineFollower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
@@ -98,6 +100,16 @@ export class HostServices {
   /** Replaces the definitions from files. If it throws, nothing has changed. */
   reload(config: HostConfig): Promise<void> {
     return this.#host.reload(config);
+  }
+
+  /** Shows in the reports of the cluster why the token file cannot be used, or ends that with `null`. */
+  showTokenProblem(cause: string | null): void {
+    const text = shortLine(
+      `its agent cannot use its token file, and keeps the last token: ${cause}`,
+      maxCauseCharacters,
+    );
+    const problem = { name: 'token file', of_token: true, since_ms: Date.now(), cause: text };
+    this.#host.showProblems('token', cause ? [problem] : []);
   }
 
   async noteShutdown(): Promise<void> {

@@ -1,5 +1,6 @@
 import { Option } from 'commander';
 import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
+import { followToken } from '../../client/calls/token-file.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import type { ManifestClient } from '../../client/index.ts';
@@ -159,25 +160,35 @@ async function connect(
   flags: AddressFlags,
   settings: { readonly timeoutMs?: number; readonly retries?: number; readonly discover?: boolean },
 ): Promise<ManifestClient> {
-  let latest = await givenTokenOf(flags);
+  const { token, tokenFile } = flags;
+  const given = !token && tokenFile ? await followTokenOption(tokenFile) : () => token;
   const memberToken = memberTokenSource(flags, settings.timeoutMs);
-  // The token file is read for each request, because the token may be rotated while the command runs. If the file
-  // cannot be read at that moment, the previous token is used.
-  const authToken = async () => {
-    latest = await givenTokenOf(flags).catch(() => latest);
-    return latest ?? (await memberToken()) ?? '';
-  };
+  const authToken = async () => given() || ((await memberToken()) ?? '');
   const ca = readCa(flags);
   // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
   return orUsageError(urlPrefix, () => new CommandClient(flags.url, { ...settings, authToken, ca, environment: '' }));
 }
 
+const tokenFileOption = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)';
+
 /** @throws CommandError that names `option`, if the file cannot be used */
-export async function loadToken(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
+export async function loadToken(file: string, option = tokenFileOption): Promise<string> {
+  return (await tokenReader(file, option))();
+}
+
+/**
+ * Returns a function that follows the file, because the token may be replaced while the command runs.
+ * @throws CommandError that names `option`, if the file cannot be used now
+ */
+export async function followTokenOption(file: string, option = tokenFileOption): Promise<() => string> {
+  const read = await tokenReader(file, option);
+  return followToken(read(), read);
+}
+
+async function tokenReader(file: string, option: string): Promise<() => string> {
   const { looksLikeSecret, readTokenFile } = await import('../../server/config/secret-files.ts');
   const name = `${option} ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
   const warn = (problem: string) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning');
   // During a rotation, a member's token file holds two tokens. Both are valid, so the first token is used.
-  const [token = ''] = orUsageError(`${name}: `, () => readTokenFile(file, warn));
-  return token;
+  return () => orUsageError(`${name}: `, () => readTokenFile(file, warn))[0] ?? '';
 }

@@ -16,9 +16,10 @@ import { Inventory } from '../../agent/services/inventory.ts';
 import { checkStart } from '../../agent/start-check.ts';
 import { StartError } from '../../agent/start-error.ts';
 import { takeoverText } from '../../agent/takeover/takeover.ts';
-import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
+import { followTokenFile } from '../../agent/token-file.ts';
 import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { systemFacilities } from '../../client/calls/facilities.ts';
+import { checkedToken } from '../../client/calls/token-file.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import { createLogger } from '../../server/config/logger.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
@@ -59,7 +60,12 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const warnings: string[] = [];
   let warn = (text: string): void => void warnings.push(text);
   const environment = orUsageError('', () => readHostEnvironment(process.env, warn));
-  const token = tokenOf(flags, (text) => warn(text));
+  // The file is read again only when the agent uses the token, so the agent exists by then.
+  const token = tokenOf(
+    flags,
+    (text) => warn(text),
+    (cause) => agent.noteTokenProblem(cause),
+  );
   const config = await loadConfig(flags).catch((error: unknown) => {
     throw error instanceof ConfigError ? usageError(error.message) : error;
   });
@@ -110,7 +116,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     { version, pid: process.pid, members: urls, environment: environment.ofServices ?? environment.ofLookups },
     'starting',
   );
-  const agent = new HostAgent({
+  const agent: HostAgent = new HostAgent({
     urls,
     ca,
     environment,
@@ -196,11 +202,15 @@ function parseUrls({ url = '' }: AgentFlags, config: AgentConfig): readonly stri
   return [...new Set(urls.map((each) => each.replace(/\/+$/, '').replace(/\/v1$/, '')))];
 }
 
-function tokenOf({ tokenFile }: AgentFlags, warn: (text: string) => void): (() => string) | undefined {
+function tokenOf(
+  { tokenFile }: AgentFlags,
+  warn: (text: string) => void,
+  onProblem: (cause: string | null) => void,
+): (() => string) | undefined {
   if (tokenFile) {
     const prefix = '--token-file (or MANIFEST_AUTH_TOKEN_FILE): ';
     return orUsageError(prefix, () =>
-      followTokenFile(tokenFile, systemFacilities, (problem) => warn(prefix + problem)),
+      followTokenFile(tokenFile, systemFacilities, { onMistake: (problem) => warn(prefix + problem), onProblem }),
     );
   }
   const given = process.env.MANIFEST_AUTH_TOKEN?.trim();

@@ -7,7 +7,7 @@ import { sourceName } from '../../shared/model/validation/source-requests.ts';
 import { datacenterKeywords } from '../../shared/replicated/datacenters.ts';
 import { nameOfRegion, regionText } from '../../sync/regions/region-errors.ts';
 import { regionTransport } from '../../sync/regions/region-transport.ts';
-import { loadToken } from '../options/connection-options.ts';
+import { followTokenOption } from '../options/connection-options.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 
 export interface PeerRegionFlags {
@@ -22,13 +22,7 @@ export interface PeerRegionFlags {
  */
 export async function connectToRegion(urls: string, flags: PeerRegionFlags, timeoutMs: number): Promise<RegistryCalls> {
   const { fromCa, fromTokenFile } = flags;
-  const readToken = async () => (fromTokenFile === undefined ? '' : loadToken(fromTokenFile, '--from-token-file'));
-  let latest = await readToken();
-  // The token may be rotated while the command runs. If the file cannot be read then, the previous token is used.
-  const authToken = async () => {
-    latest = await readToken().catch(() => latest);
-    return latest;
-  };
+  const authToken = fromTokenFile === undefined ? '' : await followTokenOption(fromTokenFile, '--from-token-file');
   const ca = orUsageError('', () => (fromCa === undefined ? undefined : readCertificates(fromCa, '--from-ca')));
   const addresses = urls.split(',').flatMap((address) => address.trim() || []);
   const settings = { authToken, ca, timeoutMs, discover: false };

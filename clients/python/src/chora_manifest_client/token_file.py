@@ -44,12 +44,14 @@ class TokenFile:
     def __init__(self, path: str) -> None:
         self._path = path
         self._latest = ""
+        self._reported: Optional[str] = None
 
     def token(self) -> str:
         """Empty if there was none so far."""
         try:
             with open(self._path, "rb") as file:
                 self._latest = _first_token(decoded(file.read()))
+            self._reported = None
             return self._latest
         except OSError as error:
             # The name is not shown: it can be the token itself, by mistake.
@@ -59,6 +61,9 @@ class TokenFile:
             problem = str(error)
         if not self._latest:
             _warn(problem)
+        elif problem != self._reported:
+            self._reported = problem
+            _logger.warning("MANIFEST_AUTH_TOKEN_FILE: %s. The last token stays in use.", problem)
         return self._latest
 
 
