@@ -1,28 +1,7 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { adminToken, ca, instanceOf, startSecured, temporaryDirectory } from '../server/security/secured.ts';
-import { closeBrowser, describeInBrowser, expectAccessible, openUi } from './browser.ts';
-
-/** Debian has it in libnss3-tools. */
-const hasCertutil = !spawnSync('certutil').error;
-
-/** Imports the CA as a user does on Linux. A browser reads it only when it starts. */
-async function trustCa(): Promise<void> {
-  await closeBrowser();
-  const home = temporaryDirectory();
-  const database = join(home.path, '.pki/nssdb');
-  mkdirSync(database, { recursive: true });
-  execFileSync('certutil', ['-d', `sql:${database}`, '-N', '--empty-password']);
-  execFileSync('certutil', ['-d', `sql:${database}`, '-A', '-a', '-n', 'manifest', '-t', 'C,,'], { input: ca });
-  vi.stubEnv('HOME', home.path);
-  onTestFinished(async () => {
-    await closeBrowser();
-    vi.unstubAllEnvs();
-    home.remove();
-  });
-}
+import { expect, it, onTestFinished } from 'vitest';
+import { adminToken, instanceOf, startSecured } from '../server/security/secured.ts';
+import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { hasCertutil, signIn, trustCa } from './secured-ui.ts';
 
 describeInBrowser('the web UI of a secure registry', () => {
   it.runIf(hasCertutil)(
@@ -33,19 +12,15 @@ describeInBrowser('the web UI of a secure registry', () => {
       onTestFinished(() => member.stop());
       await member.member.registry.register(instanceOf('billing'));
       await using page = await openUi(member.url.replace('https', 'http'), { path: '/services' });
-      const signIn = async (token: string) => {
-        await page.getByLabel('Token', { exact: true }).fill(token);
-        await page.getByRole('button', { name: 'Sign in' }).click();
-      };
       await page.getByText('can pose as any website').waitFor();
       await page.getByRole('link', { name: 'Continue at https://' }).click();
-      await signIn('wrong');
+      await signIn(page, 'wrong');
       await page.getByText('The token is wrong').waitFor();
       await expectAccessible(page);
-      await signIn(await member.create('limited', { read_services: ['billing'] }));
+      await signIn(page, await member.create('limited', { read_services: ['billing'] }));
       await page.getByText('This token may not read reports').waitFor();
       await member.remove('limited');
-      await signIn(adminToken);
+      await signIn(page, adminToken);
       await page.getByRole('link', { name: 'billing' }).first().waitFor();
 
       await page.getByRole('link', { name: 'Tokens' }).click();
@@ -63,7 +38,7 @@ describeInBrowser('the web UI of a secure registry', () => {
 
       await page.getByRole('link', { name: 'Services' }).first().click();
       await page.getByRole('button', { name: 'Sign out' }).click();
-      await signIn(token);
+      await signIn(page, token);
       await page.getByRole('link', { name: 'billing' }).first().waitFor();
       await page.reload();
       await member.member.registry.register(instanceOf('orders'));

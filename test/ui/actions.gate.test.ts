@@ -120,12 +120,10 @@ describeInBrowser('the actions on an instance', () => {
     await button(page, 'Drain').click();
     await button(page, 'Undrain orders-1').waitFor();
 
-    // A token can lose rights after the sign-in, so the page can offer an action that the member refuses.
-    await page.evaluate(`for (const key of Object.keys(sessionStorage).filter((key) => key.includes('manifest-session'))) {
-      sessionStorage[key] = sessionStorage[key].replaceAll('ord*', '*');
-    }`);
+    // A token can lose rights at any moment, so the page can offer an action that the member refuses.
+    const outdated = { kind: 'token', name: 'shop', write: ['*'], admin: false, expires_at: null };
+    await page.route('**/v1/whoami', (route) => route.fulfill({ json: outdated }));
     await page.goto(`${member.url}/ui/#${path}`);
-    await page.reload();
     await button(page, 'Deregister billing-1').click();
     await button(page, 'Deregister').click();
     await page

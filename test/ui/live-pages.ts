@@ -1,15 +1,19 @@
-import { createServer, request as send } from 'node:http';
+import { createServer, type ServerResponse, request as send } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
 import { instancesOf, type startWith } from './registry.ts';
 
 /** Passes requests below `path` on to a registry, except those whose path begins with `failing`. */
 export async function startProxy(url: string, path = '') {
-  const proxy = { failing: 'none' };
+  const proxy = { failing: 'none', holdsLongPolls: false, held: new Set<ServerResponse>() };
   const server = createServer((request, response) => {
     if (request.url?.startsWith(proxy.failing)) {
       const body = { error: 'service_unavailable', message: 'Overloaded.', request_id: 'r', retryable: true };
       response.writeHead(503, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+      return;
+    }
+    if (proxy.holdsLongPolls && /[?&]wait=/.test(request.url ?? '')) {
+      proxy.held.add(response.on('close', () => proxy.held.delete(response)));
       return;
     }
     if (!request.url?.startsWith(path)) {
@@ -35,12 +39,19 @@ export async function startProxy(url: string, path = '') {
   });
 }
 
-/** Browsers also end a shared worker, for instance when they have no memory left. */
-export async function endSharedWorker(page: Page, url: string): Promise<void> {
+/** Returns the ids of the shared workers that the browser has loaded from a URL. */
+export async function sharedWorkersOf(page: Page, url: string): Promise<readonly string[]> {
   const session = await page.context().browser()?.newBrowserCDPSession();
   const { targetInfos = [] } = (await session?.send('Target.getTargets')) ?? {};
-  const worker = targetInfos.find((target) => target.type === 'shared_worker' && target.url.startsWith(url));
-  await session?.send('Target.closeTarget', { targetId: worker?.targetId ?? '' });
+  const workers = targetInfos.filter((target) => target.type === 'shared_worker' && target.url.startsWith(url));
+  return workers.map(({ targetId }) => targetId);
+}
+
+/** Browsers also end a shared worker, for instance when they have no memory left. */
+export async function endSharedWorker(page: Page, url: string): Promise<void> {
+  const [targetId = ''] = await sharedWorkersOf(page, url);
+  const session = await page.context().browser()?.newBrowserCDPSession();
+  await session?.send('Target.closeTarget', { targetId });
 }
 
 export async function registerOne(registry: Awaited<ReturnType<typeof startWith>>, name: string): Promise<void> {

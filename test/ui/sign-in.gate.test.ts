@@ -6,11 +6,10 @@ import { waitFor } from '../harness/wait-for.ts';
 import { clientSecret, listen, startMemberFor, startProvider } from '../server/sign-in/provider.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf } from './registry.ts';
+import { button, hasCertutil, trustCa } from './secured-ui.ts';
 
 const prefix = '/registry';
 const billing = '/services/billing?instance=billing-1';
-
-const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 
 /** Starts a provider, and a member with two instances behind a reverse proxy that serves it under a path prefix. */
 async function setUp() {
@@ -100,6 +99,29 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
       await page.setViewportSize({ width, height: 700 });
       expect.soft(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     }
+  });
+
+  it.runIf(hasCertutil)('works with TLS, and ends in all tabs of the account at a sign-out', async () => {
+    await trustCa();
+    const [port = 0] = await freePorts(1);
+    const url = `https://127.0.0.1:${port}`;
+    const { issuer } = await startProvider(url);
+    const { member } = await startMemberFor({ issuer }, { secure: 'true', 'rest-port': String(port) });
+    for (const instance of instancesOf('billing', 1)) await member.registry.register(instance);
+    await using page = await openUi(url, { path: billing });
+    await signInAs(page, 'biller');
+    await button(page, 'Drain billing-1').waitFor();
+
+    // The provider knows the browser, so the second tab gets a token of its own without a question.
+    const tab = await page.context().newPage();
+    await tab.goto(page.url());
+    await tab.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
+    await button(tab, 'Drain billing-1').waitFor();
+
+    await button(page, 'Sign out').click();
+    await signInAs(tab, 'orderer');
+    await tab.getByText('Your account "orderer@example.com" may not change billing.').waitFor();
+    await page.getByRole('heading', { name: 'Sign in to Manifest' }).waitFor();
   });
 
   it('explains each failure, and offers to sign in again', async () => {

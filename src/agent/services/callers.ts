@@ -8,9 +8,8 @@ import { RecentMap } from '../../shared/base/recent-map.ts';
 import { detached } from '../../shared/base/text/own-copy.ts';
 import { hiddenInstance } from '../../shared/model/access/limited-reads.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
-import { environmentsOf, mayChange } from '../../shared/model/access/write-rights.ts';
+import { environmentsOf, mayChange, obstacleFor } from '../../shared/model/access/write-rights.ts';
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
-import { coversEnvironment } from '../../shared/replicated/access/environments.ts';
 import { readGrantOf, seesShared } from '../../shared/replicated/access/read-limits.ts';
 import { environmentIn } from '../../shared/replicated/consul/meta.ts';
 import { agentService } from '../../shared/replicated/nodes/nodes.ts';
@@ -89,16 +88,14 @@ export class Callers {
       );
     const names = service ? nativeNamesOf(service.name) : [];
     const name = names.find((each) => mayChange(record, each)) ?? names[0] ?? agentService;
-    const environments = environmentsOf(record, name);
-    if (mayChange(record, name) && (!environments || coversEnvironment(environments, environmentIn(service?.meta))))
-      return;
+    if (!obstacleFor(record, name, environmentIn(service?.meta), node)) return;
     if (service && !mayRead(record, service, node)) throw new RefusalError(403, hiddenInstance(record).message);
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';
     throw new RefusalError(
       403,
-      `${what}. Use a token that may write the service "${name}"${environments ? ' in its environment' : ''}.`,
+      `${what}. Use a token that may write the service "${name}"${environmentsOf(record, name) ? ' in its environment' : ''}.`,
     );
   }
 

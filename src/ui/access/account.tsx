@@ -1,4 +1,4 @@
-import { rightsText } from '../../shared/model/access/token-service.ts';
+import { identityText } from '../../shared/model/access/token-service.ts';
 import { state } from '../live/freshness.ts';
 import { gate, session, signOut } from './session.ts';
 import './access.css';
@@ -20,7 +20,7 @@ export function AccountMenu() {
   const { identity } = session.value;
   return (
     <p class="account">
-      <span title={`${identity.name}: ${rightsText(identity)}`}>{identity.name}</span>
+      <span title={`${identity.name}: ${identityText(identity)}`}>{identity.name}</span>
       <button type="button" class="action" onClick={signOut}>
         Sign out
       </button>

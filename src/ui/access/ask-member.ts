@@ -2,11 +2,13 @@ import { bearerToken } from '../../client/calls/token.ts';
 import { type OutgoingRequest, request } from '../../client/rest/requests.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
-import { refusalIn } from '../live/refusal.ts';
+import { limitedReader, refusalIn } from '../live/refusal.ts';
 import { registryUrl } from '../registry-url.ts';
-import { changeSession, refuse, token } from './session.ts';
+import { beginSession, refuse, token } from './session.ts';
 
 const timeoutMs = 10_000;
+
+export const whoAmI = { method: 'GET', path: '/v1/whoami', returns: ['kind', 'name', 'write'] } as const;
 
 /**
  * Sends a request to the member that served this page. Other members accept no writes from a page of another origin.
@@ -33,7 +35,6 @@ function isTooLong(authToken: string, error: unknown): boolean {
 export async function signIn(text: string, isFromProvider = false): Promise<void> {
   const authToken = await bearerToken(text).catch(() => undefined);
   if (!authToken) throw new Error('This is not a token. Copy all of it again.');
-  const whoAmI = { method: 'GET', path: '/v1/whoami', returns: ['kind', 'name'] } as const;
   const identity = await request(registryUrl(), whoAmI, { authToken, timeoutMs }).then(
     ({ body }) => body as IdentityRecord,
     (error) => {
@@ -47,8 +48,6 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
   );
   // A registry that allows anonymous callers ignores a text that does not look like one of its tokens.
   if (identity.kind === 'anonymous') throw new Error('The token is wrong.');
-  // Every page needs reports, so one sentence replaces an error in each of its parts.
-  if (identity.read_services)
-    throw new Error('This token may not read reports, so sign in with a token that may read all services.');
-  changeSession({ token: authToken, identity, isFromProvider });
+  if (identity.read_services) throw new Error(limitedReader.reason);
+  beginSession({ token: authToken, identity, isFromProvider });
 }

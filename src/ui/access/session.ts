@@ -6,10 +6,12 @@ import { recall, remember } from '../storage.ts';
 
 interface Session {
   readonly token: string;
-  /** The name and the rights of the token at the sign-in. */
+  /** The name and the rights of the token, as a member has reported them last. */
   readonly identity: IdentityRecord;
   /** Whether the person signed in at an OpenID provider, and did not paste the token. */
   readonly isFromProvider?: boolean;
+  /** Whether the browser has stored the mark of this sign-in. It cannot if it blocks `localStorage`. */
+  readonly isMarked?: boolean;
 }
 
 /** The storage key includes the URL, because a reverse proxy can serve several registries under one origin. */
@@ -17,6 +19,14 @@ const key = `manifest-session ${registryUrl()}`;
 
 /** While this key is stored, the provider must ask for credentials, although the person may still be signed in there. */
 export const asksAgainKey = `manifest-asks-again ${registryUrl()}`;
+
+/**
+ * All tabs see this key of `localStorage`, which holds no secret. A sign-out removes it, and so reaches the other tabs of
+ * that token or account, even those that are frozen or closed at that moment.
+ */
+function markOf({ identity }: Session): string {
+  return `manifest-signed-in ${registryUrl()} ${identity.kind} ${identity.name}`;
+}
 
 function recalled(): Session | null {
   try {
@@ -61,6 +71,11 @@ export function changeSession(next: Session | null, nextGate: Gate | null = null
   });
 }
 
+export function beginSession(next: Session): void {
+  remember('localStorage', markOf(next), 'true');
+  changeSession({ ...next, isMarked: recall('localStorage', markOf(next)) !== null });
+}
+
 /**
  * Signs out and shows the sign-in form or the TLS notice. If the registry refused a token, it may still allow
  * anonymous reads, so the form then offers to continue without a token.
@@ -73,8 +88,21 @@ export function refuse(refusal: AccessRefusal): void {
   changeSession(null, hasLostToken ? { needs: 'choice', reason } : refusal);
 }
 
-/** Forgets the token. The session at the provider goes on, so the next sign-in there asks for credentials. */
+/**
+ * Forgets the token in all tabs, which needs no member. The session at the provider goes on, so the next sign-in there
+ * asks for credentials.
+ */
 export function signOut(): void {
-  if (session.value?.isFromProvider) remember('sessionStorage', asksAgainKey, 'true');
-  changeSession(null);
+  if (!session.value) return;
+  if (session.value.isFromProvider) remember('sessionStorage', asksAgainKey, 'true');
+  remember('localStorage', markOf(session.value), null);
+  changeSession(null, gate.value?.needs === 'exchange' ? gate.value : null);
 }
+
+function followOtherTabs(): void {
+  if (session.value?.isMarked && recall('localStorage', markOf(session.value)) === null) signOut();
+}
+
+followOtherTabs();
+addEventListener('storage', followOtherTabs);
+addEventListener('pageshow', followOtherTabs);

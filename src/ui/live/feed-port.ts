@@ -52,7 +52,7 @@ export class FeedPort {
   /** Switches to the feed that reads with this token. The page receives nothing more from the previous feed. */
   use(token: string | null): void {
     this.#token = token;
-    this.#disconnect();
+    this.#disconnect({ type: 'leave' });
     void this.#connect();
   }
 
@@ -72,15 +72,15 @@ export class FeedPort {
     }
   }
 
-  #disconnect(): void {
-    // The old feed may only be slow and not gone, so tell it to stop reading for this page.
-    this.showNothing();
+  #disconnect(lastMessage: Request): void {
+    this.#send(lastMessage);
     this.#port?.close();
     this.#port = null;
   }
 
   #connectAgain(): void {
-    this.#disconnect();
+    // The old feed may only be slow and not gone, so tell it to stop reading for this page.
+    this.#disconnect({ type: 'show', views: new Map() });
     // If the last feed never responded, switch between the shared worker and a feed in this page. The worker may hang,
     // or the browser may not start it.
     if (!this.#hasResponded) this.#isShared = !this.#isShared && 'SharedWorker' in globalThis;

@@ -1,4 +1,5 @@
 import { isForeign } from '../../client/calls/call-errors.ts';
+import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /** Describes why a member refuses all reads of this page: it requires a token, or TLS. */
@@ -9,6 +10,12 @@ export interface AccessRefusal {
   readonly hasExpired?: true;
 }
 
+/** Every page needs reports, so one sentence replaces an error in each of its parts. */
+export const limitedReader = {
+  needs: 'token',
+  reason: 'This token may not read reports, so sign in with a token that may read all services.',
+} as const satisfies AccessRefusal;
+
 /**
  * Recognises an error that asks for a token or for TLS. Returns `null` for all other errors, including those of a proxy
  * with its own login.
@@ -16,6 +23,7 @@ export interface AccessRefusal {
 export function refusalIn(error: unknown, hasToken: boolean): AccessRefusal | null {
   if (!(error instanceof RegistryError) || isForeign(error)) return null;
   if (error.details?.required === 'tls') return { needs: 'tls', reason: null };
+  if (isBeyondReadLimit(error)) return limitedReader;
   // A caller that only lacks the admin right may still read, so the page needs no sign-in form.
   if (error.code !== 'unauthorized' || error.details?.required === 'admin_token') return null;
   return {

@@ -1,6 +1,6 @@
 import { computed, type Signal, signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
-import { gate, refuse, token } from '../access/session.ts';
+import { gate, refuse, session, token } from '../access/session.ts';
 import { awakeSinceMs } from './clock.ts';
 import { FeedPort } from './feed-port.ts';
 import { connection, isLost, shownAtMs } from './freshness.ts';
@@ -65,16 +65,16 @@ function noteCluster(identity: string | null): void {
 }
 
 /**
- * Identifies who reads the data. It changes when the user signs in or out, and when the sign-in form appears or
- * disappears.
+ * Identifies who reads the data. It changes when the user signs in or out, when the token's rights change, and when the
+ * sign-in form appears or disappears.
  */
-const reader = computed(() => (gate.value ? false : token.value));
+const reader = computed(() => (gate.value ? false : session.value));
 let lastReader = reader.value;
 
 /** Counts the changes of the signed-in user. Views that were opened before a change receive no more updates. */
 export const replacedReaders = signal(0);
 
-// Drop all data when the user changes, so that the next user sees nothing that was read with the previous token.
+// Drop all data when the user changes, so that the next user sees nothing that was read with the previous rights.
 reader.subscribe((next) => {
   if (next === lastReader) return;
   lastReader = next;

@@ -8,7 +8,7 @@ const feeds = new Map<string | null, Feed>();
 
 function feedFor(token: string | null): Feed {
   for (const [other, feed] of feeds) if (feed.isRefused || (other !== token && feed.isIdle)) feeds.delete(other);
-  const feed = feeds.get(token) ?? new Feed(token);
+  const feed: Feed = feeds.get(token) ?? new Feed(token, () => feeds.get(token) === feed && feeds.delete(token));
   feeds.set(token, feed);
   return feed;
 }

@@ -72,6 +72,10 @@ export class LocalSessions implements SessionService {
       await this.#calls.writes.send({ type: 'destroy-session', id }, ['lease-ended'], options);
   }
 
+  heldKeys(id: string): Iterable<string> {
+    return this.#context.state.keys.heldBy(id);
+  }
+
   async read(query: SessionsQuery, options: ServedOptions = {}): Promise<FoundSessions> {
     const { readiness } = this.#calls;
     if (options.longPoll) await this.#untilChanged(options.longPoll, options);
@@ -98,7 +102,7 @@ export class LocalSessions implements SessionService {
 
   #guarded(id: string, guard: SessionGuard): SessionLease | undefined {
     const lease = this.#sessions.find(id);
-    if (lease) guard(lease.session, this.#context.state.keys.heldBy(id));
+    if (lease) guard(lease.session, this.heldKeys(id));
     return lease;
   }
 

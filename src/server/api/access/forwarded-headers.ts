@@ -4,7 +4,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
 import { type Caller, tokenOf } from './credentials.ts';
-import { creatorOf, type Identity } from './identity.ts';
+import { type Identity, nodeLimitOfToken } from './identity.ts';
 
 /**
  * The longest header value that a gateway forwards. Members refuse more than 16 KiB of headers, and the gateway would
@@ -44,11 +44,10 @@ export function senderOf(caller: Pick<Caller, 'header'>, client: string): string
 
 /** Returns the limit of the caller's token, or else that of the host agent which has forwarded the request. */
 export function nodeLimitFor(identity: Identity, caller: Caller): NodeLimit | undefined {
-  const { node, kind } = identity;
-  if (node !== undefined) return { node: node.toLowerCase(), isOfToken: true, creator: creatorOf(identity) };
+  if (identity.node !== undefined) return nodeLimitOfToken(identity);
   const forwarding = caller.header(forwardingNodeHeader);
   if (forwarding === undefined) return undefined;
-  const hasOwnToken = kind !== 'anonymous' && caller.header(lentTokenHeader) === undefined;
+  const hasOwnToken = identity.kind !== 'anonymous' && caller.header(lentTokenHeader) === undefined;
   if (nodeNames.pattern.test(forwarding)) return { node: forwarding.toLowerCase(), isOfToken: false, hasOwnToken };
   const message = `The header "${forwardingNodeHeader}" ${nodeNames.rule}. Omit it, because only host agents need it.`;
   throw new RegistryError('validation_error', message, { field: forwardingNodeHeader });

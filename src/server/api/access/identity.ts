@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
+import { limitOfToken } from '../../../shared/model/access/write-rights.ts';
+import type { NodeLimit } from '../../../shared/replicated/access/node-limits.ts';
 import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
 import { type Rights, rightsOf } from '../../../shared/replicated/access/tokens.ts';
 
@@ -75,4 +77,10 @@ export function creatorOf({ kind, issuer, name }: Identity): string {
     : createHash('sha256')
         .update(JSON.stringify([kind, issuer, name]))
         .digest('base64url');
+}
+
+/** Returns `undefined` unless the caller's token belongs to a node. */
+export function nodeLimitOfToken(identity: Identity): NodeLimit | undefined {
+  const limit = limitOfToken(identity);
+  return limit && { ...limit, creator: creatorOf(identity) };
 }

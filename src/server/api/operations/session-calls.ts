@@ -6,7 +6,12 @@ import { parseTerms, type SessionBody } from '../../../shared/consul/session-bod
 import { outsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import type { FoundSessions, SessionGuard, SessionService } from '../../../shared/model/keys/session-service.ts';
+import type {
+  FoundSessions,
+  SessionGuard,
+  SessionRights,
+  SessionService,
+} from '../../../shared/model/keys/session-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { crossingToSession } from '../../../shared/replicated/access/node-limits.ts';
 import { consulKey, nodeOf } from '../../../shared/replicated/consul/compat.ts';
@@ -15,7 +20,7 @@ import type { KeyOperation } from '../../../shared/replicated/keys/keys.ts';
 import type { Session, SessionCheck } from '../../../shared/replicated/keys/sessions.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
-import { creatorOf } from '../access/identity.ts';
+import { creatorOf, type Identity, nodeLimitOfToken } from '../access/identity.ts';
 import type { CompatOptions } from '../api-options.ts';
 import { findNode, refuseSessionOfRival } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
@@ -164,17 +169,34 @@ export async function authorizeLocks(
 /**
  * Each locked key shows the id of its session to the readers of that key, so the id proves nothing. A caller other than the
  * creator needs the right to write all keys that the session holds, which lets a program keep its locks with a new token.
+ * @param own the `creator` of the caller's sessions
+ * @returns the end of the phrase "a session that", or `null` if the caller may use the session
  */
+function obstacleTo(identity: Identity, own: string, { creator }: Session, heldKeys: Iterable<string>): string | null {
+  if (identity.admin || creator === own) return null;
+  let holdsKeys = false;
+  for (const key of heldKeys) {
+    if (!mayWriteKey(identity, key)) return 'locks keys of other prefixes';
+    holdsKeys = true;
+  }
+  return holdsKeys ? null : 'another token has created';
+}
+
 function guardFor(caller: Permissions, action: 'renew' | 'destroy' | 'lock a key with'): SessionGuard {
-  const { identity } = caller;
-  return ({ creator }, heldKeys) => {
-    if (identity.admin || creator === creatorOf(identity)) return;
-    let holdsKeys = false;
-    for (const key of heldKeys) {
-      if (!mayWriteKey(identity, key)) throw caller.refusalTo(`${action} a session that locks keys of other prefixes`);
-      holdsKeys = true;
-    }
-    if (!holdsKeys) throw caller.refusalTo(`${action} a session that another token has created`);
+  return (session, heldKeys) => {
+    const obstacle = obstacleTo(caller.identity, creatorOf(caller.identity), session, heldKeys);
+    if (obstacle) throw caller.refusalTo(`${action} a session that ${obstacle}`);
+  };
+}
+
+/** Makes the checks of `destroySession` without destroying a session. */
+export function sessionRightsOf(sessions: SessionService, identity: Identity): (session: Session) => SessionRights {
+  const [own, limit] = [creatorOf(identity), nodeLimitOfToken(identity)];
+  const writesKeys = identity.admin || Boolean(identity.write_keys?.length);
+  return (session) => {
+    const IsOfOtherNode = crossingToSession(limit, 'session', session) !== null;
+    const MayEnd = writesKeys && !IsOfOtherNode && !obstacleTo(identity, own, session, sessions.heldKeys(session.id));
+    return { MayEnd, IsOfOtherNode };
   };
 }
 

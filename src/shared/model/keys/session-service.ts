@@ -11,6 +11,16 @@ export interface FoundSessions {
   readonly stalenessMs: number | null;
 }
 
+/** With this query parameter, each session of a list has the field `ManifestRights`, which the web UI needs. */
+export const sessionRightsParameter = 'manifest-rights';
+
+/** What the caller may do with a session. That depends on its creator and its keys, which Consul's format omits. */
+export interface SessionRights {
+  readonly MayEnd: boolean;
+  /** If true, the caller's token belongs to another node, and cannot change the keys that the session has locked. */
+  readonly IsOfOtherNode: boolean;
+}
+
 /** Decides whether the caller may use a session that holds these keys, and throws if it may not. */
 export type SessionGuard = (session: Session, heldKeys: Iterable<string>) => void;
 
@@ -24,6 +34,8 @@ export interface SessionService {
   authorize(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
   /** Ends the session and frees its keys in one log entry. It is no error if the session has ended already. */
   destroy(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
+  /** Returns the keys that a session has locked, by this member's own state. */
+  heldKeys(id: string): Iterable<string>;
   /** A read with `options.longPoll` first waits until the index of the result is above `after`. */
   read(query: { readonly id?: string; readonly node?: string }, options: ServedOptions): Promise<FoundSessions>;
 }

@@ -2,8 +2,8 @@
 
 import type { Session } from '../keys/sessions.ts';
 import type { Command } from '../machine.ts';
-import { standsForNodes } from '../nodes/nodes.ts';
-import type { Registration } from '../records.ts';
+import { nodeKey, standsForNodes } from '../nodes/nodes.ts';
+import type { InstanceRecord, Registration } from '../records.ts';
 
 export interface NodeLimit {
   /** The name of the caller's node, in lower case. */
@@ -45,6 +45,11 @@ export function owningNodeOf({
 }: Pick<Registration, 'metadata' | 'compat' | 'source'>): string | undefined {
   const node = compat ? compat.consul.agent : metadata[owningNodeKey];
   return source === undefined && typeof node === 'string' && node !== '' ? node.toLowerCase() : undefined;
+}
+
+/** Applies `owningNodeOf` to a record, which has no `compat`, and names the node of a host agent in its metadata instead. */
+export function owningNodeOfRecord({ metadata, source }: InstanceRecord): string | undefined {
+  return owningNodeOf({ metadata: { [owningNodeKey]: metadata[nodeKey], ...metadata }, source });
 }
 
 /**

@@ -45,6 +45,8 @@ export interface LockHolder {
   readonly since: string;
   readonly ttl: number;
   readonly revoked?: boolean | undefined;
+  /** The node with whose token the lock was claimed, in lower case. Only a list of locks has this field. */
+  readonly node?: string | undefined;
 }
 
 /** A lock exists only while it has a claim. */

@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals';
-import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
+import { token } from '../../access/session.ts';
 import type { StoredKey } from '../../consul/keys.ts';
 import type { EditableValue } from '../../consul/values.ts';
 
@@ -14,18 +14,22 @@ export interface Draft extends EditableValue {
 }
 
 /**
- * The drafts outlive their pages, so that a click on a link or a new sign-in loses no text. They stay in memory,
- * because values can be secrets.
+ * The drafts outlive their pages, so that a click on a link loses no text. Values can be secrets, so the drafts stay in
+ * memory, and only as long as the token with which they were written.
  */
 const drafts = signal<ReadonlyMap<string, Draft>>(new Map());
+
+token.subscribe(() => {
+  drafts.value = new Map();
+});
 
 addEventListener('beforeunload', (event) => {
   if ([...drafts.value.values()].some(({ isChanged }) => isChanged)) event.preventDefault();
 });
 
-/** Returns a caller's draft for a key, or for a new key in a folder, and a function that replaces or drops that draft. */
-export function draftOf(identity: IdentityRecord, kind: 'key' | 'folder', name: string) {
-  const id = JSON.stringify([identity.kind, identity.name, kind, name]);
+/** Returns the draft for a key, or for a new key in a folder, and a function that replaces or drops that draft. */
+export function draftOf(kind: 'key' | 'folder', name: string) {
+  const id = JSON.stringify([kind, name]);
   const change = (draft: Draft | null) => {
     const next = new Map(drafts.value);
     if (draft) next.set(id, draft);

@@ -39,7 +39,7 @@ const Keys: PageComponent = ({ query }) => {
       {key ? (
         <KeyDetails key={key} name={key} identity={identity} />
       ) : query.new ? (
-        <NewKey key={folder} folder={folder} identity={identity} />
+        <NewKey key={folder} folder={folder} />
       ) : (
         <Folder key={folder} folder={folder} identity={identity} />
       )}
@@ -74,12 +74,8 @@ function Path({ name }: { readonly name: string }) {
   );
 }
 
-function NewKey({ folder, identity }: { readonly folder: string; readonly identity: IdentityRecord }) {
-  const [draft = { key: folder, seen: null, ...toEditable(new Uint8Array()) }, change] = draftOf(
-    identity,
-    'folder',
-    folder,
-  );
+function NewKey({ folder }: { readonly folder: string }) {
+  const [draft = { key: folder, seen: null, ...toEditable(new Uint8Array()) }, change] = draftOf('folder', folder);
   const openedAt = location.hash;
   const end = (isSaved: boolean) => {
     change(null);

@@ -1,13 +1,16 @@
 import { useState } from 'preact/hooks';
+import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import { shortfallIn } from '../../../shared/model/drains/refusal.ts';
 import type { Shortfall } from '../../../shared/replicated/drains/guard.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
 import { useView } from '../../live/use-view.ts';
 import { Confirmation, ReasonField } from '../../parts/actions/confirmation.tsx';
 import { RefusedDrain, refusalText } from '../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { callerText, obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
+import { callerText, useIdentity } from '../../parts/actions/rights.ts';
 import { effectsOfNodeDrain, serviceNamesOf } from './node-effects.ts';
 import type { NodeProps } from './node-sections.tsx';
 
@@ -21,15 +24,19 @@ export function NodeDrain({ node, instances }: NodeProps) {
   const [chosen, choose] = useState<'drain' | 'undrain' | null>(null);
   const { draining } = node.record;
   if (identity === undefined) return <p class="node-actions" />;
-  const forbidden = [...instances, node.record].filter(
-    ({ name, metadata }) => identity && obstacleFor(identity, name, metadata.environment),
-  );
+  const obstacleOf = ({ name, metadata }: InstanceRecord) =>
+    identity && obstacleFor(identity, name, metadata.environment, node.name);
+  // A drain skips the previews that the caller may not change.
+  const needed = [...instances.filter(({ metadata }) => !isPreview(metadata.environment)), node.record];
+  const forbidden = needed.filter(obstacleOf);
   if (identity && forbidden.length > 0) {
     const names = serviceNamesOf(forbidden).join(', ');
+    const isOther = obstacleOf(node.record) === 'node';
+    const reason = isOther ? `it is limited to the node ${identity.node}` : `it may not change ${names} here`;
     return (
       <p class="node-actions soft">
         {session.value
-          ? `${callerText(identity)} may not drain or undrain this node, because it may not change ${names} here.`
+          ? `${callerText(identity)} may not drain or undrain this node, because ${reason}.`
           : `To drain or undrain this node, sign in with a token that may change ${names}.`}
       </p>
     );

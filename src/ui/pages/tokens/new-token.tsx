@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import type { CreatedToken } from '../../../shared/model/access/token-service.ts';
+import type { TokenRequest } from '../../../shared/replicated/access/tokens.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { counted } from '../../parts/words.ts';
@@ -60,17 +61,20 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(fields.get(name) ?? '').trim();
     const list = (name: string) => text(name).match(/[^\s,]+/g) ?? [];
+    // Text without a name, such as a comma, is sent as an empty list. The member refuses it, and creates no unlimited token.
+    const optionalList = (name: string) => (text(name) === '' ? undefined : list(name));
     // A prefix can contain spaces and commas, so each prefix has its own line. An empty line never means all keys.
     const prefixes = (name: string) => text(name).match(/\S(.*\S)?/g) ?? undefined;
-    const body = {
+    const body: Required<TokenRequest> = {
       name: text('name'),
       write: list('write'),
-      // Text without a name, such as a comma, is sent as an empty list. The member refuses it, and creates no unlimited token.
-      environments: text('environments') === '' ? undefined : list('environments'),
+      read_services: optionalList('read_services'),
+      environments: optionalList('environments'),
+      node: text('node') || undefined,
       backup: fields.has('backup') || undefined,
       read_keys: keys === 'read' ? [''] : prefixes('read_keys'),
       write_keys: keys === 'write' ? [''] : prefixes('write_keys'),
-      sources: text('sources') === '' ? undefined : list('sources'),
+      sources: optionalList('sources'),
       admin: right === 'admin',
       valid_seconds: Number(text('days')) * 86_400 || undefined,
     };
@@ -104,15 +108,12 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
             <input name="write" placeholder="billing-*, orders" autocapitalize="none" required />
           </label>
           <label class="field">
-            Environments (empty for all)
-            <input name="environments" placeholder="staging, development" autocapitalize="none" />
-          </label>
-          <label class="field">
             Sources that a sync may hold (empty for none)
             <input name="sources" placeholder="prod-a" autocapitalize="none" />
           </label>
         </>
       )}
+      {right !== 'admin' && <Limits />}
       {right !== 'admin' && (
         <label class="field">
           Keys
@@ -164,5 +165,24 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
         </button>
       </div>
     </form>
+  );
+}
+
+function Limits() {
+  return (
+    <>
+      <label class="field">
+        Readable services (empty for all, which the web UI needs)
+        <input name="read_services" placeholder="billing, shared-*" autocapitalize="none" />
+      </label>
+      <label class="field">
+        Environments (empty for all)
+        <input name="environments" placeholder="staging, development" autocapitalize="none" />
+      </label>
+      <label class="field">
+        Node (only for the token of one machine)
+        <input name="node" placeholder="db-1" autocapitalize="none" />
+      </label>
+    </>
   );
 }

@@ -20,6 +20,8 @@ class LockHolder(_LockHolderBase, total=False):
 
     #: An operator has taken the lock away, and the holder has not released it yet. Absent otherwise.
     revoked: bool
+    #: The node with whose token the lock was claimed. Only a list of locks has it.
+    node: str
 
 
 class _LockRecordBase(TypedDict):

@@ -2,6 +2,7 @@
 
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
+import type { SessionRights } from '../../../../shared/model/keys/session-service.ts';
 import type { KeyEntry } from '../../../../shared/replicated/keys/keys.ts';
 import type { Session } from '../../../../shared/replicated/keys/sessions.ts';
 import type { RestReply } from '../../http/route.ts';
@@ -19,7 +20,7 @@ export function entryJson({ key, value, flags, lockIndex, session, createIndex, 
   return `{"LockIndex":${lockIndex},"Key":${JSON.stringify(key)},"Flags":${flags},"Value":${encoded},${holder}"CreateIndex":${createIndex},"ModifyIndex":${modifyIndex}}`;
 }
 
-export function sessionJson(session: Session): string {
+export function sessionJson(session: Session, rights?: SessionRights): string {
   const { createIndex } = session;
   const checks = session.checks.filter(({ shownId }) => !session.nodeChecks.includes(shownId));
   return JSON.stringify({
@@ -33,6 +34,7 @@ export function sessionJson(session: Session): string {
     ServiceChecks: checks.length === 0 ? null : checks.map(({ shownId }) => ({ ID: shownId, Namespace: '' })),
     CreateIndex: createIndex,
     ModifyIndex: createIndex,
+    ManifestRights: rights,
   });
 }
 

@@ -1,12 +1,15 @@
 import { parseSessionBody } from '../../../../shared/consul/session-body.ts';
+import { sessionRightsParameter } from '../../../../shared/model/keys/session-service.ts';
 import { claimParameter } from '../../../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../../../shared/replicated/errors.ts';
 import type { Session } from '../../../../shared/replicated/keys/sessions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
+import { sessionRightsOf } from '../../operations/session-calls.ts';
 import { type Operation, operations } from '../../operations.ts';
 import {
+  flagOf,
   localFreshnessOf,
   parseHostedNode,
   refuseOtherDatacenter,
@@ -36,8 +39,12 @@ export function sessionRoutes(options: CompatOptions): ServedRoute[] {
         queryOf(request),
         localFreshnessOf(request, datacenter),
       );
+      const rightsOf =
+        options.sessions && flagOf(request, sessionRightsParameter)
+          ? sessionRightsOf(options.sessions, request.call.identity)
+          : undefined;
       setIndexHeaders(reply, found);
-      sendList(reply, found.sessions, sessionJson);
+      sendList(reply, found.sessions, (session) => sessionJson(session, rightsOf?.(session)));
     });
   return [
     write('create', operations.createSession, (request, reply) =>

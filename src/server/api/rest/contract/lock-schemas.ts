@@ -20,6 +20,7 @@ const lock = fieldsOf<LockRecord>()({
     since: timestamp,
     ttl,
     revoked: z.boolean().optional().describe('True if the lock was revoked, and the holder has not released it yet.'),
+    node: z.string().optional().describe('Node with whose token the lock was claimed. Only a list has this field.'),
   })
     .optional()
     .describe('The claim that has the lock. It is absent only in the pause after a restore.'),

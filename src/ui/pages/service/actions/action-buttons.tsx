@@ -1,8 +1,10 @@
+import { type Obstacle, obstacleFor } from '../../../../shared/model/access/write-rights.ts';
+import { owningNodeOfRecord } from '../../../../shared/replicated/access/node-limits.ts';
 import { membersService } from '../../../../shared/replicated/members-service.ts';
 import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 import { session } from '../../../access/session.ts';
-import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
+import { callerText, useIdentity } from '../../../parts/actions/rights.ts';
 import { type Action, type ActionKind, labels } from './actions.ts';
 
 interface ActionButtonsProps {
@@ -18,16 +20,13 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
   if (name === membersService) return null;
   // The empty line keeps the room, so that the details below do not move when the rights arrive.
   if (identity === undefined) return <p class="instance-actions" />;
-  // A gateway does not report rights. The actions are then offered, and the confirmation shows a refusal.
-  const obstacle = identity && obstacleFor(identity, name, instance.metadata.environment);
+  // If the rights are unknown, the actions are offered, and the confirmation shows a refusal.
+  const obstacle = identity && obstacleFor(identity, name, instance.metadata.environment, owningNodeOfRecord(instance));
   if (obstacle) {
-    const { environment } = instance.metadata;
-    const where = environment ? `in the environment ${environment}` : 'without an environment';
-    const what = obstacle === 'service' ? name : `instances of ${name} ${where}`;
     return (
       <p class="instance-actions soft">
         {session.value
-          ? `${callerText(identity)} may not change ${what}.`
+          ? `${callerText(identity)} may not change ${forbiddenText(obstacle, instance, identity.node)}.`
           : `To ${source ? 'drain' : 'drain or deregister'} this instance, sign in with a token that may change ${name}.`}
       </p>
     );
@@ -54,4 +53,11 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
       {source && <span class="soft">Only the source {source} can remove this instance.</span>}
     </p>
   );
+}
+
+/** @param node the node to which the caller's token is limited */
+function forbiddenText(obstacle: Obstacle, { name, metadata: { environment } }: InstanceRecord, node?: string): string {
+  if (obstacle === 'service') return name;
+  if (obstacle === 'node') return `instances outside the node ${node}`;
+  return `instances of ${name} ${environment ? `in the environment ${environment}` : 'without an environment'}`;
 }
