@@ -10,7 +10,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
 import { registryUrl } from '../registry-url.ts';
 import { clockAheadMs, isFromLogin, mayLackData, respondingUrl } from './connection-facts.ts';
 import { Packer } from './packing.ts';
-import { refusalIn } from './refusal.ts';
+import { limitedReader, refusalIn } from './refusal.ts';
 import { isOutdated, packedUpdate, pauseAfter, type SharedView, send, sendView, unreadView } from './shared-view.ts';
 import {
   type FeedConnection,
@@ -65,6 +65,7 @@ const refreshEveryMs = 300;
 export class Feed {
   readonly #calls: RegistryCalls;
   readonly #hasToken: boolean;
+  readonly #onAbandoned: () => void;
   /** Maps the port of each page to the time of its last message. */
   readonly #ports = new Map<MessagePort, number>();
   readonly #views = new Map<string, SharedView>();
@@ -90,8 +91,10 @@ export class Feed {
   /**
    * @param token is sent with all requests. The client sends it to another address only after that address has proved
    * to be a member of the cluster.
+   * @param onAbandoned is called when the last page that shows data has stopped using the token
    */
-  constructor(token: string | null = null) {
+  constructor(token: string | null = null, onAbandoned: () => void = () => {}) {
+    this.#onAbandoned = onAbandoned;
     this.#hasToken = token !== null;
     const transport: typeof restTransport = {
       ...restTransport,
@@ -126,11 +129,25 @@ export class Feed {
 
   /** Starts to serve the page at the other end of this port. */
   connect(port: MessagePort): void {
-    port.onmessage = ({ data }: MessageEvent<Request>) => this.#receive(port, data);
+    port.onmessage = ({ data }: MessageEvent<Request>) =>
+      data.type === 'leave' ? this.#leave(port) : this.#receive(port, data);
     // A crashed page sends no last message, but its port closes. In browsers without this event, `#forgetSilent` cleans
     // up.
     port.addEventListener('close', () => this.#forget(port));
     port.start();
+  }
+
+  /** Cancels all requests when the last page has left, so that nothing uses the token after a sign-out. */
+  #leave(port: MessagePort): void {
+    this.#forget(port);
+    if (!this.isIdle) return;
+    this.#cancelRequests();
+    this.#onAbandoned();
+  }
+
+  #cancelRequests(): void {
+    this.#sameLeader.abort();
+    this.#sameLeader = new AbortController();
   }
 
   #receive(port: MessagePort, request: Request): void {
@@ -232,10 +249,7 @@ export class Feed {
     this.#status = status;
     // Wake the reads that are waiting to retry after a failure.
     if (wasAway || hasOtherLeader) this.#retryNow();
-    if (hasOtherLeader) {
-      this.#sameLeader.abort();
-      this.#sameLeader = new AbortController();
-    }
+    if (hasOtherLeader) this.#cancelRequests();
     if (wasAway || hasOtherLeader) {
       // Read the views again: leases paused during the outage without a new revision. Adopt the member's revision even
       // if it is lower, which happens after the cluster has lost all its data.
@@ -420,8 +434,11 @@ export class Feed {
     } catch (error) {
       // An error from a proxy is retried as well, because the request may work a moment later, or after a login.
       if (!(error instanceof RegistryError) || error.retryable || isForeign(error)) throw error;
-      // The status monitor reports a missing token or missing TLS once for the whole page.
-      if (refusalIn(error, this.#hasToken)) throw error;
+      // The status monitor reports a missing token or missing TLS once for the whole page. It cannot notice a limited
+      // reader, who may read the status.
+      const refusal = refusalIn(error, this.#hasToken);
+      if (refusal === limitedReader) this.#connected({ refusal });
+      if (refusal) throw error;
       const update: ViewUpdate = { type: 'rejected', key, error: { code: error.code, message: error.message } };
       return { update, revision: minRevision };
     }

@@ -119,7 +119,9 @@ export type Request =
   /** Lists all views that the page shows, by their keys. A visible page repeats this message every `repeatEveryMs`. */
   | { readonly type: 'show'; readonly views: ReadonlyMap<string, View> }
   /** Asks the feed to try to reach the registry now, without waiting for its next attempt. */
-  | { readonly type: 'retry' };
+  | { readonly type: 'retry' }
+  /** The page no longer uses the feed's token. This is the last message on its port. */
+  | { readonly type: 'leave' };
 
 export const repeatEveryMs = 4_000;
 

@@ -95,8 +95,15 @@ export class ClaimTable {
     const ending = ` ${environment}`;
     const matching = environment === undefined ? named : named.filter((text) => text.endsWith(ending));
     const begin = after ? lowerBound(matching, `${textOfLock(after)}\0`) : 0;
-    const locks = matching.slice(begin, begin + limit).flatMap((text) => this.#lockOf(text) ?? []);
+    const locks = matching.slice(begin, begin + limit).flatMap((text) => this.#listed(text) ?? []);
     return { locks, total: matching.length, hasMore: begin + limit < matching.length };
+  }
+
+  /** Adds the holder's node, which decides whether the token of a node may revoke the lock. */
+  #listed(text: string): LockRecord | undefined {
+    const lock = this.#lockOf(text);
+    const node = this.#at(this.#queues.get(text)?.[0])?.node;
+    return lock?.holder && node ? { ...lock, holder: { ...lock.holder, node } } : lock;
   }
 
   claim(command: ClaimLockCommand): ClaimResult {

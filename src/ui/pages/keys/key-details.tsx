@@ -5,6 +5,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
 import { folderOf } from '../../consul/key-names.ts';
 import { deleteKey, readKey, type StoredKey } from '../../consul/keys.ts';
+import { readSessions } from '../../consul/sessions.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { toEditable } from '../../consul/values.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
@@ -30,8 +31,9 @@ export function KeyDetails(props: KeyProps) {
 }
 
 function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: () => void }) {
-  const [{ value: stored, error }, readAgain] = useRead(() => readKey(name));
-  const [draft, changeDraft] = draftOf(identity, 'key', name);
+  const [{ value, error }, readAgain] = useRead(() => readWithRight(name, identity));
+  const { stored, mayWrite = mayWriteKey(identity, name) } = value ?? {};
+  const [draft, changeDraft] = draftOf('key', name);
   const [toDelete, setToDelete] = useState<StoredKey | null>(null);
   if (stored === undefined && !error && !draft) return <Loading />;
   const described = draft ? draft.seen : stored;
@@ -60,7 +62,7 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
             {!!error && `The key cannot be read. ${readFailureText(error)}`}
           </p>
           <div class="buttons">
-            {stored && mayWriteKey(identity, name) && (
+            {stored && mayWrite && (
               <>
                 <button
                   type="button"
@@ -79,8 +81,8 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
             <button type="button" class="button" onClick={readAgain}>
               Refresh
             </button>
-            {!mayWriteKey(identity, name) && <p class="soft">{callerText(identity)} may not change this key.</p>}
-            {stored?.session && mayWriteKey(identity, name) && (
+            {!mayWrite && <p class="soft">{callerText(identity)} may not change this key.</p>}
+            {stored?.session && mayWrite && (
               <p class="soft">
                 Deleting a locked key would give the lock a second holder. To delete the key, first{' '}
                 <a href={linkTo('locks', null, { session: stored.session })}>end its session</a>.
@@ -103,6 +105,13 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
       )}
     </>
   );
+}
+
+/** The token of a node may not change a key that another machine has locked. */
+async function readWithRight(name: string, identity: IdentityRecord) {
+  const stored = await readKey(name);
+  const [holder] = stored?.session && identity.node ? await readSessions(stored.session) : [];
+  return { stored, mayWrite: mayWriteKey(identity, name) && !holder?.ManifestRights?.IsOfOtherNode };
 }
 
 function Facts({ stored: { value, flags, modifyIndex, session } }: { readonly stored: StoredKey }) {

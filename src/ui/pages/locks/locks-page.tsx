@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks';
+import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { LocksPage } from '../../../shared/model/locks/lock-service.ts';
 import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
 import { useView } from '../../live/use-view.ts';
-import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
+import { useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Since } from '../../parts/time.tsx';
@@ -26,7 +27,8 @@ const Locks: PageComponent = ({ query }) => {
   const [chosen, choose] = useState<LockRecord | null>(null);
   // If the rights are unknown, the button is offered, and the confirmation shows a refusal.
   const mayRevoke = (lock: LockRecord) =>
-    identity === null || (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment));
+    identity === null ||
+    (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment, lock.holder?.node));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;
   if (!page) return <Loading />;
   return (

@@ -1,11 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
-import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
-import { useResponse } from '../../access/use-response.ts';
-import { askConsul, freshness, readFailureText } from '../../consul/ask-consul.ts';
-import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
-import { readTree } from '../../consul/keys.ts';
+import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
+import { askConsul, readFailureText } from '../../consul/ask-consul.ts';
+import { readablePrefixes } from '../../consul/key-rights.ts';
+import { readSessions, type Session } from '../../consul/sessions.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
@@ -16,19 +15,6 @@ import { linkTo } from '../../route.ts';
 const pauseMs = 2_000;
 
 const shownSessions = 200;
-
-/** A session in the format of Consul's API. */
-interface Session {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Node: string;
-  readonly TTL: string;
-  /** The delay is in nanoseconds. */
-  readonly LockDelay: number;
-  readonly Behavior: 'release' | 'delete';
-  readonly NodeChecks: readonly string[] | null;
-  readonly ServiceChecks: readonly { readonly ID: string }[] | null;
-}
 
 interface SessionsProps {
   readonly identity: IdentityRecord;
@@ -57,10 +43,7 @@ export function Sessions({ identity, id }: SessionsProps) {
 }
 
 function SessionList({ identity, id }: SessionsProps) {
-  const path = id ? `info/${encodeURIComponent(id)}` : 'list';
-  const [read, readAgain] = useRead<readonly Session[]>(async () =>
-    JSON.parse(await askConsul('GET', `session/${path}?${freshness()}`)),
-  );
+  const [read, readAgain] = useRead(() => readSessions(id));
   const { value: sessions, error } = read;
   useEffect(() => {
     if (!sessions && !error) return;
@@ -76,16 +59,11 @@ function SessionList({ identity, id }: SessionsProps) {
   }, [read]);
   const [chosen, choose] = useState<Session | null>(null);
   const seesOnlyOwn = !id && !mayReadKey(identity, '');
-  const held = useResponse(id && !mayWriteKey(identity, '') ? `${id} ${!!sessions?.length}` : null, () =>
-    holdsKeyBelow(id, writablePrefixes(identity)),
-  );
-  // A right on some keys lets a caller end its own sessions, and the sessions that lock those keys.
-  const mayEnd = mayWriteKey(identity, '') || (seesOnlyOwn ? writablePrefixes(identity).length > 0 : held === true);
   return (
     <>
       {!!error && <p class="bad">The sessions cannot be read. {readFailureText(error)}</p>}
       {sessions?.length === 0 && <p class="soft">{id ? 'This session has ended.' : 'No session is open.'}</p>}
-      {!!sessions?.length && <Table sessions={sessions.slice(0, shownSessions)} onEnd={mayEnd ? choose : null} />}
+      {!!sessions?.length && <Table sessions={sessions.slice(0, shownSessions)} onEnd={choose} />}
       {sessions && sessions.length > shownSessions && (
         <p class="soft">
           These are {shownSessions} of {count(sessions.length)} sessions. The page of a locked key links to its session.
@@ -107,11 +85,6 @@ function SessionList({ identity, id }: SessionsProps) {
   );
 }
 
-async function holdsKeyBelow(id: string | undefined, prefixes: readonly string[]): Promise<boolean> {
-  const keys = await Promise.all(prefixes.map(readTree));
-  return keys.flat().some(({ session }) => session === id);
-}
-
 function checksOf({ NodeChecks, ServiceChecks }: Session): readonly string[] {
   return [...(NodeChecks ?? []), ...(ServiceChecks ?? []).map(({ ID }) => ID)];
 }
@@ -127,10 +100,11 @@ function effectsOfEnding({ Behavior, LockDelay }: Session) {
 
 interface TableProps {
   readonly sessions: readonly Session[];
-  readonly onEnd: ((session: Session) => void) | null;
+  readonly onEnd: (session: Session) => void;
 }
 
 function Table({ sessions, onEnd }: TableProps) {
+  const hasActions = sessions.some(({ ManifestRights }) => ManifestRights?.MayEnd);
   return (
     <table aria-label="Sessions">
       <thead>
@@ -140,7 +114,7 @@ function Table({ sessions, onEnd }: TableProps) {
           <th>Node</th>
           <th>TTL</th>
           <th>Checks</th>
-          {onEnd && (
+          {hasActions && (
             <th>
               <span class="spoken">Action</span>
             </th>
@@ -159,11 +133,13 @@ function Table({ sessions, onEnd }: TableProps) {
             <td class="text" data-label="checks">
               {checksOf(session).join(', ') || 'none'}
             </td>
-            {onEnd && (
+            {hasActions && (
               <td class="number">
-                <button type="button" class="action" aria-haspopup="dialog" onClick={() => onEnd(session)}>
-                  End<span class="spoken"> {session.Name || session.ID}</span>
-                </button>
+                {session.ManifestRights?.MayEnd && (
+                  <button type="button" class="action" aria-haspopup="dialog" onClick={() => onEnd(session)}>
+                    End<span class="spoken"> {session.Name || session.ID}</span>
+                  </button>
+                )}
               </td>
             )}
           </tr>

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
@@ -7,7 +8,7 @@ import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
+import { useIdentity } from '../../parts/actions/rights.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { counted } from '../../parts/words.ts';
 
@@ -21,7 +22,7 @@ export function Expectation({ name, verdict, facts }: ExpectationProps & { reado
   const identity = useIdentity();
   const [isOpen, setOpen] = useState(false);
   const { environment = assumedEnvironment } = verdict;
-  const mayWrite = identity ? !identity.node && !obstacleFor(identity, name, environment) : identity === null;
+  const mayWrite = identity ? !obstacleFor(identity, name, environment) : identity === null;
   const advice = facts.find(({ kind }) => kind === 'advice');
   // The registry itself knows how many members and nodes there should be.
   if (name === membersService || standsForNodes(name)) return null;
