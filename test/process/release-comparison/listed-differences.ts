@@ -19,6 +19,12 @@ const ownChanges = (changes: unknown, request: string): unknown[] =>
 
 export const listedDifferences: readonly Pattern[] = [
   {
+    title: /\bwhy\b|overview|cluster_status/i,
+    path: /\.environments?$/,
+    when: ({ released }) => released === undefined,
+    reason: 'A report names its environment, and the overview lists all environments.',
+  },
+  {
     title: /^Consul GET /,
     path: /(\.Weights|ServiceWeights)\.(Passing|Warning)$/,
     reason: "The release rounded an operator's weight up to whole hundreds, so a canary got a full share.",
