@@ -1,16 +1,18 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { defaultDatacenter } from '../shared/replicated/datacenters.ts';
-import { isPreview } from '../shared/replicated/environment-names.ts';
+import { environmentProblem, isEnvironment } from '../shared/replicated/environment-names.ts';
 import { gate } from './access/session.ts';
+import { environment, hasChoice } from './live/environment.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';
+import { PageTitle } from './parts/frame/page-title.tsx';
 import './kept-focus.ts';
 import { Loading } from './parts/frame/loading.tsx';
 import { LostBar } from './parts/frame/lost-bar.tsx';
 import { ownRegion, pageTitles, TopBar } from './parts/frame/top-bar.tsx';
 import { withoutBidiControls } from './plain-direction.ts';
 import { registryUrl } from './registry-url.ts';
-import { type PageRoute, route, unknownParameters, visits } from './route.ts';
+import { environmentInUrl, linkTo, type PageRoute, route, unknownParameters, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
 import './selected-text.ts';
 import type { PageComponent } from './pages/page.ts';
@@ -47,8 +49,15 @@ const loadingMs = 3_000;
 
 const NotFound: PageComponent = () => (
   <h1>
-    No such page. <a href="#/">Overview</a>
+    No such page. <a href={linkTo('')}>Overview</a>
   </h1>
+);
+
+const NoEnvironment: PageComponent = ({ subject, query }) => (
+  <PageTitle headline="No such environment.">
+    The environment in the URL {environmentProblem(environmentInUrl.value)}.{' '}
+    <a href={linkTo(route.value.page, subject, { ...query, environment: '' })}>Open this page without it</a>
+  </PageTitle>
 );
 
 /**
@@ -104,10 +113,9 @@ function usePage(name: string): PageComponent | null {
 function ignoredParameters({ page, subject, query }: PageRoute): readonly string[] {
   if (page === '' || page === 'tokens' || page === 'nodes' || page === 'previews') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
-  if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
+  if (page === 'locks') return unknownParameters(query, ['name', 'cursor', 'session']);
   if (page === 'keys') return unknownParameters(query, ['folder', 'key', 'new']);
-  if (page === 'graph')
-    return unknownParameters(query, isPreview(query.environment) ? ['show', 'environment'] : ['show']);
+  if (page === 'graph') return unknownParameters(query, ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
 }
@@ -128,16 +136,19 @@ function Registry() {
   const { page, subject, query } = route.value;
   // A member that can report only its status would leave other pages empty, so show the cluster page, which says what
   // to do.
-  const PageComponent = usePage(
+  const loaded = usePage(
     isStatusOnly.value ? 'cluster' : subject !== null && `${page}/one` in pages ? `${page}/one` : page,
   );
+  const isValid = environmentInUrl.value === undefined || isEnvironment(environmentInUrl.value);
+  const PageComponent = isValid ? loaded : NoEnvironment;
   const main = useRef<HTMLElement>(null);
   const isFirst = useRef(true);
   useEffect(() => {
-    const title = pageTitles.get(page) ?? (page === 'previews' && 'Previews');
+    const title = pageTitles.get(page);
+    const chosen = hasChoice.value && environment.value;
     const region = ownRegion.value !== defaultDatacenter && ownRegion.value;
-    document.title = withoutBidiControls([subject, title, region, 'Manifest'].filter(Boolean).join(' – '));
-  }, [page, subject, ownRegion.value]);
+    document.title = withoutBidiControls([subject, title, chosen, region, 'Manifest'].filter(Boolean).join(' – '));
+  }, [page, subject, ownRegion.value, hasChoice.value, environment.value]);
   // Move the focus to the content if a navigation has removed the focused link or closed the search. This is a layout
   // effect, because a deferred effect could take the focus from a field in which the user has begun to type.
   useLayoutEffect(() => {
@@ -162,7 +173,11 @@ function Registry() {
       <LostBar />
       <main tabIndex={-1} ref={main}>
         {ignored.length > 0 && <p class="warn">This page cannot filter by {ignored.join(', ')}.</p>}
-        {PageComponent ? <PageComponent key={replacedClusters.value} subject={subject} query={query} /> : <Loading />}
+        {PageComponent ? (
+          <PageComponent key={`${replacedClusters.value} ${environment.value}`} subject={subject} query={query} />
+        ) : (
+          <Loading />
+        )}
       </main>
     </div>
   );

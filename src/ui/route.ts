@@ -1,4 +1,5 @@
-import { batch, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
+import { longName } from '../shared/replicated/environment-names.ts';
 
 /**
  * The parsed part of the URL after `#/`, such as `services/billing?instance=1`. Everything that the UI shows has a URL.
@@ -8,6 +9,8 @@ export interface PageRoute {
   readonly page: string;
   /** The path segment after the page, such as the name of a service or a revision. */
   readonly subject: string | null;
+  /** The chosen environment, which may be an invalid name. It belongs to all pages, so `query` does not have it. */
+  readonly environment: string | undefined;
   readonly query: Readonly<Record<string, string>>;
   /**
    * The parameters that the URL has with several values. The API would use all values, but `query` has only the last.
@@ -29,11 +32,13 @@ function parseRoute(hash: string): PageRoute {
   if (tags.length > 0) query.tag = tags.map(([, tag]) => tag).join();
   const unused = parameters.filter((each) => !tags.includes(each) && query[each[0]] !== each[1]);
   const name = subject ? decoded(subject) : null;
+  const { environment, ...ofPage } = query;
   return {
     page,
     // Names of services have no capital letters, but people sometimes type them with capitals.
     subject: name && page !== 'nodes' ? name.toLowerCase() : name,
-    query,
+    environment: longName(environment),
+    query: ofPage,
     repeated: [...new Set(unused.map(([key]) => key))],
   };
 }
@@ -49,14 +54,19 @@ function decoded(text: string): string {
   }
 }
 
-/** Builds a link to a page of the UI. @param query parameters; empty and undefined values are omitted */
+/**
+ * Builds a link to a page of the UI, which stays in the chosen environment unless `query` names another one.
+ * @param query parameters; empty and undefined values are omitted
+ */
 export function linkTo(
   page: string,
   subject: string | number | null = null,
   query: Readonly<Record<string, string | undefined>> = {},
 ): string {
   const parameters = new URLSearchParams(
-    Object.entries(query).filter((entry): entry is [string, string] => !!entry[1]),
+    Object.entries({ ...query, environment: query.environment ?? environmentInUrl.value }).filter(
+      (entry): entry is [string, string] => !!entry[1],
+    ),
   );
   const path = subject === null ? page : `${page}/${encodeURIComponent(subject)}`;
   return `#/${path}${parameters.size > 0 ? `?${parameters}` : ''}`;
@@ -71,6 +81,9 @@ export function unknownParameters(query: PageRoute['query'], known: readonly str
 }
 
 export const route = signal(parseRoute(location.hash));
+
+/** A component that renders a link depends only on this signal, so that it is not rendered again for each filter. */
+export const environmentInUrl = computed(() => route.value.environment);
 
 /** Counts navigations: followed links, and steps in the browser's history. Changing a filter does not count. */
 export const visits = signal(0);

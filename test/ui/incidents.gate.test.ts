@@ -165,7 +165,7 @@ describeInBrowser('an incident on all pages', () => {
     await using page = await openUi(registry.url, { path: '/services?environment=production' });
     await page.getByRole('row', { name: /^down pay 0 of 1 / }).waitFor();
     await page.locator('tbody').getByRole('link', { name: 'pay' }).click();
-    await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
+    await page.getByRole('row', { name: /^unhealthy pay-1 / }).waitFor();
     await page.goBack();
     await registry.advance(600_000);
     await page.getByRole('row', { name: /pay 0 down/ }).waitFor();
@@ -182,7 +182,7 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services?owner=finance' });
     await page.getByText('No matching services.').waitFor();
-    expect(await page.getByText('1 service without instances in production may match as well.').count()).toBe(1);
+    expect(await page.getByText('1 service without instances may match as well.').count()).toBe(1);
   });
 
   it('lists a service that production needs and that runs only in staging among the problems of production', async () => {

@@ -12,7 +12,7 @@ function instanceIn(environment: Environment, name: string, dependencies: readon
 }
 
 describeInBrowser('previews', () => {
-  it('have a list and a graph of their own, and stay out of the graph of all services', async () => {
+  it('have a list and a graph of their own, and stay out of the graph of their base', async () => {
     await using registry = await startWith([
       instanceIn('staging', 'db'),
       instanceIn('staging', 'billing', ['db']),
@@ -20,23 +20,19 @@ describeInBrowser('previews', () => {
       instanceIn(preview, 'fraud', ['db']),
     ]);
     await using page = await openUi(registry.url);
-    await page
-      .locator('.change', { hasText: `in ${preview} registered` })
-      .first()
-      .waitFor();
-    await page.getByRole('link', { name: '1 preview' }).click();
+    await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Previews' }).click();
     await page.getByRole('row', { name: `${preview} staging billing, fraud` }).waitFor();
     await expectAccessible(page);
 
     await page.getByRole('link', { name: preview }).click();
-    await page.getByRole('heading', { name: `${preview} runs 2 services, and borrows 1.` }).waitFor();
+    await page.getByRole('heading', { name: `${preview} runs 2 services, and can borrow 1.` }).waitFor();
     const steps = page.locator('.startup');
     await steps.getByRole('link', { name: /^db\s*, borrowed/ }).waitFor();
     expect(await steps.locator('.borrowed').count()).toBe(1);
     await steps.locator('[data-name=tax].missing').waitFor();
     await expectAccessible(page);
 
-    await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Graph' }).click();
+    await page.getByRole('combobox', { name: 'Environment' }).selectOption('staging');
     await page.getByRole('heading', { name: /services start in 2 steps/ }).waitFor();
     expect(await steps.textContent()).not.toMatch(/fraud|tax/);
   });

@@ -28,19 +28,20 @@ describeInBrowser('the action of a problem', () => {
     ]);
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
-    expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger missing in production\s+.*staging.*\s+Breaks billing in production\. The list covers all environments\./,
-    );
+    expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(/^ledger missing\s+Breaks billing\./);
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
-    await page.locator('.why', { hasText: /ledger.* missing in production/ }).waitFor();
+    await page.locator('.why', { hasText: /ledger.* missing/ }).waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
     await page.getByRole('heading', { name: 'missing in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
-    await page.locator('.startup').getByRole('link', { name: 'missing in production, 2 of 2 serving' }).waitFor();
-    expect(await page.locator('h1').textContent()).toContain('ledger is missing in production.');
+    await page
+      .locator('.startup')
+      .getByRole('link', { name: /ledger.*missing$/ })
+      .waitFor();
+    expect(await page.locator('h1').textContent()).toContain('ledger is missing.');
     await page.goto(`${registry.url}/ui/#/services`);
-    const outage = page.getByRole('row', { name: 'ledger' }).getByText('missing in production');
+    const outage = page.getByRole('row', { name: 'ledger' }).getByText('missing');
     await outage.waitFor();
     await page.getByRole('combobox', { name: 'Environment' }).selectOption('staging');
     await outage.waitFor({ state: 'detached' });
@@ -52,7 +53,7 @@ describeInBrowser('the action of a problem', () => {
       ...instancesOf('lab', 1, { metadata: { environment: 'staging', dependencies: ['ledger'] } }),
       ...instancesOf('ledger', 1, { metadata: { environment: 'staging' } }),
     ]);
-    await using page = await openUi(registry.url, { path: '/services/lab' });
+    await using page = await openUi(registry.url, { path: '/services/lab?environment=staging' });
     await page.locator('.related').getByRole('link', { name: 'ledger' }).waitFor();
     expect(await page.locator('.why').count()).toBe(0);
   });
@@ -106,15 +107,15 @@ describeInBrowser('the action of a problem', () => {
       for (const each of [...pay.slice(0, 1), ...instancesOf('web', 1)]) await registry.register(each);
     }
     await using page = await openUi(registry.url);
-    expect(await open(page, 'How to drain', 'pay')).toContain('chora-manifest history pay');
+    expect(await open(page, 'What to do', 'pay')).toContain('chora-manifest history pay');
     expect(await open(page, 'How to drain', 'web')).toContain('chora-manifest history web');
     expect(await page.getByText('Draining does not help').count()).toBe(2);
   });
 
   it('does not rely on failing instances that the overview only counts', async () => {
     const failing = instancesOf('pay', 11, { metadata: { environment: 'production' } });
-    const staging = instancesOf('pay', 1, { metadata: { environment: 'staging' } });
-    await using registry = await startWith([...failing, ...staging.map((each) => ({ ...each, id: 'staging' }))]);
+    const unfit = failing.slice(0, 1).map((each) => ({ ...each, id: 'only-tcp', interfaces: { TCP: '10.0.1.1:80' } }));
+    await using registry = await startWith([...failing, ...unfit]);
     for (let i = 0; i < 3; i++) await Promise.all(failing.map((each) => registry.register(each)));
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to drain', 'pay')).toContain('chora-manifest history pay');

@@ -113,11 +113,11 @@ describeInBrowser('the search', () => {
     }
   });
 
-  it('explains that it does not search environments', async () => {
-    await using registry = await startWith(instancesOf('mail', 1, { metadata: { environment: 'staging' } }));
+  it('explains that it does not search all metadata', async () => {
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { rack: 'r17' } }));
     await using page = await openUi(registry.url);
-    await page.getByRole('combobox', { name: 'Search' }).fill('staging');
-    await page.getByRole('status').getByText('Environments and other metadata are not searched').waitFor();
+    await page.getByRole('combobox', { name: 'Search' }).fill('r17');
+    await page.getByRole('status').getByText('Other metadata is not searched').waitFor();
   });
 
   it('names the service of an instance whose id does not', async () => {

@@ -2,19 +2,13 @@ import { expect, it } from 'vitest';
 import type { InstanceRecord } from '../../src/shared/replicated/records.ts';
 import { commandsFor } from '../../src/ui/pages/service/service-commands.ts';
 
-it('uses an instance that is up and in production for the MCP configuration', () => {
-  const instances = ['staging', 'production'].map(
-    (environment) =>
-      ({
-        status: 'up',
-        interfaces: { MCP: `http://${environment}.test` },
-        metadata: { environment },
-      }) as unknown as InstanceRecord,
+it('uses an instance that is up for the MCP configuration', () => {
+  const instances = ['unhealthy', 'up'].map(
+    (status) => ({ status, interfaces: { MCP: `http://${status}.test` }, metadata: {} }) as unknown as InstanceRecord,
   );
   const mcpOf = (all: readonly InstanceRecord[]) => commandsFor('http://localhost:8500', 'tools', all).MCP;
-  expect(mcpOf(instances)).toContain('production.test');
-  expect(mcpOf(instances.slice(0, 1))).toContain('staging.test');
-  expect(mcpOf(instances.map((each) => ({ ...each, status: 'unhealthy' })))).toBeUndefined();
+  expect(mcpOf(instances)).toContain('http://up.test');
+  expect(mcpOf(instances.slice(0, 1))).toBeUndefined();
 });
 
 it.each([

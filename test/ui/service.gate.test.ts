@@ -232,12 +232,12 @@ describeInBrowser('the page of a service', () => {
     expect(divided).toEqual([]);
   });
 
-  it('shows every ID and address of a service with two environments, leaders and weights', async () => {
+  it('shows every ID and address of a service with and without an environment, leaders and weights', async () => {
     const ids = [
       'billing-1',
       'billing-production-eu-central-7d9f8c6b5d-p9zzt',
-      'billing-staging-1',
-      'billing-staging-2',
+      'billing-earlier-1',
+      'billing-earlier-2',
     ];
     const addresses = [
       '127.0.10.11:9000',
@@ -251,7 +251,7 @@ describeInBrowser('the page of a service', () => {
         id,
         version: i < 2 ? '2.13.0' : '2.14.0-rc.1',
         interfaces: { REST: `http://${addresses[i]}` },
-        metadata: { environment: i < 2 ? 'production' : 'staging' },
+        metadata: i < 2 ? { environment: 'production' } : {},
         candidate: true,
         ttl: longLease,
       })),

@@ -40,7 +40,7 @@ describeInBrowser('the list of services', () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url, { path: '/services' });
     const title = await page.getByRole('columnheader', { name: 'Needed by' }).getAttribute('title');
-    expect(title).toMatch(/^Registered services .* in all environments\./);
+    expect(title).toMatch(/^Registered services that need it directly\./);
   });
 
   it('sorts the numbers in names by their value', async () => {

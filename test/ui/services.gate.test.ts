@@ -23,7 +23,7 @@ function placesOf(page: Ui, cells: string): Promise<[number, number][]> {
 }
 
 describeInBrowser('the services page', () => {
-  it('offers the further environments as a filter, and shows their instances', async () => {
+  it('offers the further environments as a choice, and shows their instances', async () => {
     await using registry = await startWith([
       ...instancesOf('billing', 2, { metadata: { environment: 'staging' } }),
       ...instancesOf('billing', 3, { metadata: { environment: 'pr-12-on-staging' } }).slice(2),
@@ -32,8 +32,8 @@ describeInBrowser('the services page', () => {
     await using page = await openUi(registry.url, { path: '/services' });
     await page.getByLabel('Environment').selectOption('staging-qa');
     await expectNames(page, 'mail');
-    await using service = await openUi(registry.url, { path: '/services/billing' });
-    await service.getByRole('cell', { name: 'pr-12-on-staging' }).waitFor();
+    await using service = await openUi(registry.url, { path: '/services/billing?environment=pr-12-on-staging' });
+    await service.getByRole('button', { name: 'billing-3' }).waitFor();
   });
 
   it('shows what the API returns, in light and dark, on desktop and phone', async () => {
@@ -238,8 +238,6 @@ describeInBrowser('the services page', () => {
     await expectNames(page, 'preview');
     await page.getByRole('link', { name: 'GET /v1/catalog?environment=staging' }).waitFor();
     await page.getByRole('link', { name: 'Timeline' }).click();
-    await page.locator('.change').first().waitFor();
-    await page.getByLabel('Environment').selectOption('staging');
     await page.getByRole('heading', { name: /^1 change in/ }).waitFor();
     expect(new URL(page.url()).hash).toBe('#/timeline?environment=staging');
   });
@@ -290,8 +288,8 @@ describeInBrowser('the services page', () => {
 
   it('does not claim that services may match a filter that is rejected', async () => {
     await using registry = await startWith(fleet);
-    await using page = await openUi(registry.url, { path: '/services?environment=qa' });
-    await page.getByRole('alert').getByText('environment must be').waitFor();
+    await using page = await openUi(registry.url, { path: '/services?status=asleep' });
+    await page.getByRole('alert').getByText('status must be').waitFor();
     expect(await page.getByText('may match').count()).toBe(0);
   });
 

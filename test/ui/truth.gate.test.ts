@@ -42,6 +42,17 @@ describeInBrowser('what a page states', () => {
     await page.locator('.gone', { hasText: /It crashed .* ago \(signal SIGKILL\)/ }).waitFor();
   });
 
+  it('lists the services that are down under the status "down"', async () => {
+    await using registry = await startWith([...instancesOf('web', 2), ...instancesOf('billing', 1)]);
+    await registry.register({ name: 'db', version: '1.0.0', interfaces: { SQL: 'db.example:5432' }, permanent: true });
+    await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
+    await registry.deregister({ name: 'web', id: 'web-1', reason: 'exit code 7' });
+    await using page = await openUi(registry.url, { path: '/services?status=down' });
+    await page.locator('.tools [role=status]', { hasText: /\d/ }).waitFor();
+    expect(await page.locator('table.services tbody a').allTextContents()).toEqual(['billing']);
+    expect(await page.getByRole('combobox', { name: 'Status' }).locator(':checked').textContent()).toBe('Down');
+  });
+
   it("lists all checks of a session, as Consul's API does", async () => {
     await using member = await startMemberWith([]);
     const Check = { CheckID: 'alive', TTL: '1h', Status: 'passing' };

@@ -107,17 +107,18 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     expect(new URL(headers.get('location') ?? '', typed).href).toBe(`${registry.url}/ui/#/${path}`);
   });
 
-  it('explains which environment the programs of a service with several environments use', async () => {
+  it('names an environment other than production in the programs of a service', async () => {
     await using registry = await startWith(instancesOf('mail', 2, { metadata: { environment: 'production' } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
-    await using page = await openUi(registry.url, { path: '/services/mail' });
-    await page.locator('.commands').getByText('without one it prefers production.').waitFor();
+    await using page = await openUi(registry.url, { path: '/services/mail?environment=staging' });
+    await page.locator('.commands').getByText('MANIFEST_ENVIRONMENT=staging').waitFor();
+    expect(await page.locator('.commands pre').textContent()).toContain('/mail/instances?environment=staging');
   });
 
   it('names filters in the URL of pages that have none', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url);
-    const paths = { environment: '/?', owner: '/graph/mail?show=all&', status: '/services/mail?instance=mail-1&' };
+    const paths = { tag: '/?', owner: '/graph/mail?show=all&', status: '/services/mail?instance=mail-1&' };
     for (const [filter, path] of Object.entries(paths)) {
       await page.goto(`${registry.url}/ui/#${path}${filter}=other`);
       await page.getByText(`This page cannot filter by ${filter}.`).waitFor();

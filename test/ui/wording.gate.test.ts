@@ -27,11 +27,10 @@ it('does not count an instance that is up but drained', () => {
   expect(servingSentence(overview, true)).toBe('6 of 7 instances are serving.');
 });
 
-it('names a broken minimum and a version that is not ready, each with its environment', () => {
-  const staging = { ...degraded, environment: 'staging', starting: 3, starting_version: '2.0.0' } as const;
-  expect(remarksOf({ ...degraded, environment: 'production', min_up: 3, others: [staging] })).toEqual([
-    'Below its minimum in production: 2 serving, min_up is 3.',
-    '3 instances of version 2.0.0 are not ready yet in staging.',
+it('names a broken minimum and a version that is not ready', () => {
+  expect(remarksOf({ ...degraded, min_up: 3, starting: 3, starting_version: '2.0.0' })).toEqual([
+    'Below its minimum: 2 serving, min_up is 3.',
+    '3 instances of version 2.0.0 are not ready yet.',
   ]);
   expect(remarksOf({ ...degraded, min_up: 2 })).toEqual([]);
 });

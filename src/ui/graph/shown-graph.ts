@@ -1,9 +1,15 @@
 import { type DependencyGraph, type RelatedService, related } from '../../shared/model/dependencies.ts';
-import { isBorrowed } from '../../shared/model/environment-graph.ts';
 import type { Problem } from '../../shared/model/overview.ts';
 import { type FailingCalls, failingCallsOf } from '../../shared/model/verdict.ts';
 import type { IconName } from '../parts/icon-shapes.ts';
-import { failingCount, isOutage, shareText, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
+import {
+  failingCount,
+  isFromElsewhere,
+  isOutage,
+  shareText,
+  shownVerdict,
+  verdictOfService,
+} from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 
 export interface GraphService {
@@ -12,7 +18,7 @@ export interface GraphService {
   readonly state: string;
   /** This is true if the service has no instance in this region. */
   readonly isAbsent: boolean;
-  /** This is true if the graph is that of a preview, which reaches this service elsewhere. */
+  /** This is true if the callers in the chosen environment get this service from another one. */
   readonly isBorrowed: boolean;
   /** This is true if the verdict is an outage. */
   readonly isDown: boolean;
@@ -26,7 +32,7 @@ export interface GraphService {
 export function servicesOf(
   { services, startup_order }: DependencyGraph,
   problems: readonly Problem[],
-  preview?: string,
+  environment?: string,
 ): ReadonlyMap<string, GraphService> {
   const problemOf = new Map(problems.map((problem) => [problem.service, problem]));
   const steps = new Map(startup_order.flatMap((names, i) => names.map((name) => [name, i + 1] as const)));
@@ -39,7 +45,7 @@ export function servicesOf(
       // The count of serving instances would hide that they fail their callers.
       const counts =
         instances > 0 &&
-        !isBorrowed(verdict, preview) &&
+        !isFromElsewhere(verdict, environment) &&
         failingCount(service) === 0 &&
         shareText(service, instances + (problem?.instances_expired ?? 0));
       const isPlain = verdict.state === 'up' && !verdict.not_checked;
@@ -51,7 +57,7 @@ export function servicesOf(
           icon,
           state,
           isAbsent: instances === 0,
-          isBorrowed: isBorrowed(verdict, preview),
+          isBorrowed: isFromElsewhere(verdict, environment),
           isDown,
           calls: failingCallsOf(verdict),
           step: steps.get(name) ?? 1,

@@ -1,9 +1,8 @@
 import { useMemo } from 'preact/hooks';
-import { inOneGo } from '../../shared/base/slices.ts';
 import type { DependencyGraph } from '../../shared/model/dependencies.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
-import { findOnlyPreview, omittingPreviews } from '../../shared/model/preview-graph.ts';
 import type { WatchedRecord } from '../../shared/model/results.ts';
+import { environment, useHistory, useOverview } from '../live/environment.ts';
 import { useView } from '../live/use-view.ts';
 import { type Broken, neededBy, withMissing } from './missing-services.ts';
 
@@ -29,26 +28,24 @@ export function missingOf({ services }: Pick<DependencyGraph, 'services'>): read
   return services.filter(({ status }) => status === 'missing').map(({ name }) => name);
 }
 
-/** Returns the graph of the API without the previews. @param service is included even if it runs only in previews */
-export function useRegisteredGraph(service = ''): DependencyGraph | null {
-  const { value: whole } = useView('dependencies', []);
-  return useMemo(() => whole && inOneGo(omittingPreviews(whole, findOnlyPreview(whole, service))), [whole, service]);
+/** Returns the graph of the API, as the callers in the chosen environment see it. */
+export function useRegisteredGraph(): DependencyGraph | null {
+  return useView('dependencies', [{ environment: environment.value }]).value;
 }
 
 /**
  * Returns the dependency graph, extended by missing services and the dependencies that they had. All pages use this
  * graph, so that they agree on who needs a service.
  * @param gone the last instance of a removed service, which the graph includes even if no other service needs it
- * @param service a service that the graph includes even if it runs only in previews
  */
-export function useShownGraph(gone?: WatchedRecord, service = ''): DependencyGraph | null {
-  const registered = useRegisteredGraph(service);
-  const { value: overview } = useView('overview', []);
+export function useShownGraph(gone?: WatchedRecord): DependencyGraph | null {
+  const registered = useRegisteredGraph();
+  const { value: overview } = useOverview();
   const problems = overview?.problems;
   const broken = useMemo(() => problems && [...problems, ...(gone ? neededBy(gone) : [])], [problems, gone]);
   const known = useMemo(() => registered && broken && withMissing(registered, broken), [registered, broken]);
   const missing = known ? missingOf(known).slice(0, maxLookedUp) : [];
-  const { value: removals } = useView('history', missing.length > 0 ? [{ ...removed, services: missing }] : null);
+  const { value: removals } = useHistory(missing.length > 0 ? { ...removed, services: missing } : null);
   return useMemo(
     () => (registered && broken && known ? withMissing(registered, [...broken, ...lastNeeds(known, removals)]) : null),
     [known, removals],

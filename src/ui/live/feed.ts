@@ -4,7 +4,7 @@ import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { addressFrom } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import type { ClusterStatus, ReadResponse } from '../../shared/model/service.ts';
+import type { ClusterStatus, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
 import { allEnvironments } from '../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { registryUrl } from '../registry-url.ts';
@@ -420,7 +420,7 @@ export class Feed {
     const minRevision = this.#revision;
     try {
       const timeoutMs = isSlow ? slowResponseTimeoutMs : responseTimeoutMs;
-      const result = await read.call(owner, ...inAllEnvironments(method, args), { consistency, timeoutMs, signal });
+      const result = await read.call(owner, ...argumentsOf({ method, args }, { consistency, timeoutMs, signal }));
       if (!('value' in result)) {
         return { update: { type: 'loaded', key, loaded: { value: result, revision: null } }, revision: Infinity };
       }
@@ -445,10 +445,12 @@ export class Feed {
   }
 }
 
-/** The pages show the further environments too, which a lookup omits unless it asks for them. */
-function inAllEnvironments(method: View['method'], args: View['args']): readonly unknown[] {
-  if (method !== 'list' && method !== 'getInstances') return args;
-  return [...args.slice(0, -1), { ...Object(args.at(-1)), include_environment: allEnvironments }];
+function argumentsOf({ method, args }: View, options: ReadOptions): readonly unknown[] {
+  // These two calls take their query among the options.
+  if (method === 'overview' || method === 'dependencies') return [{ ...Object(args[0]), ...options }];
+  if (method !== 'list' && method !== 'getInstances') return [...args, options];
+  // The pages show the further environments too, which a lookup omits unless it asks for them.
+  return [...args.slice(0, -1), { ...Object(args.at(-1)), include_environment: allEnvironments }, options];
 }
 
 function changesWithoutRevision({ method, args }: View): boolean {

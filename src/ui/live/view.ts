@@ -11,6 +11,7 @@ import type {
   ClusterStatus,
   InstancePage,
   ListQuery,
+  ReportQuery,
 } from '../../shared/model/service.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
 import type { LocksQuery } from '../../shared/replicated/locks/locks.ts';
@@ -25,7 +26,7 @@ export interface Views {
   status: { readonly args: readonly []; readonly value: ClusterStatus };
   figures: { readonly args: readonly []; readonly value: FigureHistory };
   catalog: { readonly args: readonly [query: CatalogQuery]; readonly value: CatalogPage };
-  overview: { readonly args: readonly []; readonly value: Overview };
+  overview: { readonly args: readonly [query?: ReportQuery]; readonly value: Overview };
   list: { readonly args: readonly [query: ListQuery]; readonly value: InstancePage };
   history: { readonly args: readonly [query: HistoryQuery]; readonly value: HistoryPage };
   search: { readonly args: readonly [query: SearchQuery]; readonly value: readonly SearchHit[] };
@@ -38,7 +39,7 @@ export interface Views {
   locks: { readonly args: readonly [query: LocksQuery]; readonly value: LocksPage };
   sources: { readonly args: readonly []; readonly value: readonly SourceRecord[] };
   watchersAtMembers: { readonly args: readonly [service: string]; readonly value: WatchersAtMembers };
-  dependencies: { readonly args: readonly []; readonly value: DependencyGraph };
+  dependencies: { readonly args: readonly [query?: ReportQuery]; readonly value: DependencyGraph };
 }
 
 export type ViewMethod = keyof Views;

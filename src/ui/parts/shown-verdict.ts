@@ -12,7 +12,6 @@ import {
   servingOf,
   type Verdict,
   type VerdictState,
-  verdictIn,
   verdictStates,
   verdictsOf,
   verdictText,
@@ -92,19 +91,19 @@ export function verdictOfService({ verdict, status }: Judged, problem?: JudgedPr
 }
 
 /** Returns how many instances of a service serve. Without a verdict, the number that is up comes closest. */
-export function servingCount({ verdict, instances_up }: Counted, environment?: string): number {
-  return verdict ? servingOf(verdictIn(verdict, environment)) : instances_up;
+export function servingCount({ verdict, instances_up }: Counted): number {
+  return verdict ? servingOf(verdict) : instances_up;
 }
 
 /** Returns how many of the serving instances have an alarm from callers. */
-export function failingCount({ verdict }: Pick<Judged, 'verdict'>, environment?: string): number {
-  const all = verdict ? verdictsOf(verdictIn(verdict, environment)) : [];
+export function failingCount({ verdict }: Pick<Judged, 'verdict'>): number {
+  const all = verdict ? verdictsOf(verdict) : [];
   return all.reduce((sum, each) => sum + countFailing(each), 0);
 }
 
 /** Returns how many of the serving instances have no alarm. The pictures draw them apart from the others. */
-export function unalarmedCount(service: Counted, environment?: string): number {
-  return servingCount(service, environment) - failingCount(service, environment);
+export function unalarmedCount(service: Counted): number {
+  return servingCount(service) - failingCount(service);
 }
 
 /** Returns a label such as "2 of 3 serving", or "3 of 3 serving, 2 with failing calls". */
@@ -125,10 +124,12 @@ export function isOutage(problem: JudgedProblem): boolean {
   return breaksCallers(verdict) && (verdict.state !== 'missing' || problem.instances > 0);
 }
 
-/** Returns whether a service is down only in production, while another environment serves. */
-export function isDownInProduction(problem: JudgedProblem): boolean {
-  const { verdict } = problem;
-  return verdict.environment === 'production' && breaksCallers(verdict) && (verdict.others ?? []).some(serves);
+/** Returns whether the callers in an environment get a service from another one: from a preview's base, or because it is shared. */
+export function isFromElsewhere(
+  { state, environment: own }: EnvironmentVerdict,
+  environment: string | undefined,
+): boolean {
+  return own !== undefined && environment !== undefined && own !== environment && state !== 'stopped';
 }
 
 /** Returns the services that a headline names, with their verdict: the worst outage, and the outages with its words. */

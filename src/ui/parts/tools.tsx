@@ -1,10 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { isFurther, isPreview } from '../../shared/replicated/environment-names.ts';
-import type { Environment } from '../../shared/replicated/records.ts';
 import { token } from '../access/session.ts';
 import { respondingUrl } from '../live/freshness.ts';
-import { compareNaturally } from '../parts/lists/natural-order.ts';
 import { route } from '../route.ts';
 import { CopyButton } from './copy.tsx';
 import './tools.css';
@@ -106,18 +103,6 @@ interface ChoiceProps {
   readonly value: string | undefined;
   readonly options: readonly (readonly [value: string, text: string])[];
   readonly onChoose: (value: string) => void;
-}
-
-/** Returns the options of the filter Environment: the standard environments, and the further ones that the page knows. */
-export function environmentOptions(known: readonly (Environment | undefined)[]): ChoiceProps['options'] {
-  const further = [...new Set(known)].flatMap((each) => (each && isFurther(each) ? each : []));
-  further.sort((a, b) => Number(isPreview(a)) - Number(isPreview(b)) || compareNaturally(a, b));
-  return [
-    ['production', 'Production'],
-    ['staging', 'Staging'],
-    ['development', 'Development'],
-    ...further.map((each) => [each, each] as const),
-  ];
 }
 
 /** Renders a filter as a drop-down list, whose first option turns the filter off. */

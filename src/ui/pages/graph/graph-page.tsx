@@ -1,12 +1,10 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { punctuateList } from '../../../shared/base/text/formats.ts';
 import type { DependencyGraph, RelatedService } from '../../../shared/model/dependencies.ts';
-import { graphIn } from '../../../shared/model/environment-graph.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { Diagram } from '../../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
-import { withMissing } from '../../graph/missing-services.ts';
 import { ServiceLink } from '../../graph/service-link.tsx';
 import {
   absentByVerdict,
@@ -19,7 +17,7 @@ import {
 } from '../../graph/shown-graph.ts';
 import { useLayout } from '../../graph/use-layout.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
-import { useView } from '../../live/use-view.ts';
+import { environment, inEnvironment, useOverview } from '../../live/environment.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
@@ -53,40 +51,23 @@ const shownCycles = 5;
 /** A sentence lists about this many names, and counts the rest. */
 const maxNames = 8;
 
-const GraphPage: PageComponent = (props) => {
-  const { environment = '' } = props.query;
-  return isPreview(environment) ? <PreviewGraph {...props} preview={environment} /> : <WholeGraph {...props} />;
+const GraphPage: PageComponent = ({ subject, query }) => {
+  const graph = useShownGraph();
+  const { value: overview } = useOverview();
+  if (!graph) return <Loading />;
+  if (graph.services.length === 0) return <h1>No services are registered{inEnvironment.value} yet.</h1>;
+  return <Graph graph={graph} problems={overview?.problems ?? []} subject={subject} query={query} />;
 };
 export default GraphPage;
 
-type PageProps = Pick<GraphProps, 'subject' | 'query'>;
-
-/** The problems of the overview are about the other environments, so the graph of a preview shows only its verdicts. */
-const noProblems: readonly Problem[] = [];
-
-function PreviewGraph(props: PageProps & { readonly preview: string }) {
-  const { value: whole } = useView('dependencies', []);
-  const graph = useMemo(() => whole && withMissing(graphIn(whole, props.preview), []), [whole, props.preview]);
-  return graph ? <Graph {...props} graph={graph} problems={noProblems} /> : <Loading />;
-}
-
-function WholeGraph({ subject, query }: PageProps) {
-  const graph = useShownGraph();
-  const { value: overview } = useView('overview', []);
-  if (!graph) return <Loading />;
-  if (graph.services.length === 0) return <h1>No services are registered yet.</h1>;
-  return <Graph graph={graph} problems={overview?.problems ?? []} subject={subject} query={query} />;
-}
-
 interface GraphProps {
-  readonly preview?: string;
   readonly graph: DependencyGraph;
   readonly problems: readonly Problem[];
   readonly subject: string | null;
   readonly query: Readonly<Record<string, string>>;
 }
 
-function Graph({ graph, problems, preview, subject, query }: GraphProps) {
+function Graph({ graph, problems, subject, query }: GraphProps) {
   const [pointed, setPointed] = useState<string | null>(null);
   // The layout is frozen while the pointer is on a service. If the services moved, a click could open the wrong one.
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
@@ -95,7 +76,7 @@ function Graph({ graph, problems, preview, subject, query }: GraphProps) {
     if (name === null) onPointerLeave();
     else onPointerMove();
   };
-  const services = useMemo(() => servicesOf(graph, problems, preview), [graph, problems, preview]);
+  const services = useMemo(() => servicesOf(graph, problems, environment.value), [graph, problems]);
   const names = useMemo(() => graph.startup_order.flat().sort(), [graph.startup_order]);
   const selected = subject !== null && services.has(subject) ? subject : null;
   const selectedOutage = useMemo(() => (selected ? outageOf(graph, selected) : null), [graph, selected]);
@@ -119,8 +100,8 @@ function Graph({ graph, problems, preview, subject, query }: GraphProps) {
   }, [subject]);
   return (
     <>
-      {preview ? (
-        <PreviewHeadline preview={preview} shown={services} />
+      {isPreview(environment.value) ? (
+        <PreviewHeadline preview={environment.value} shown={services} />
       ) : (
         <Headline graph={graph} problems={problems} shown={services} />
       )}
@@ -261,9 +242,7 @@ function Failed({ names }: { readonly names: readonly string[] }) {
  * choice between all services and only related services.
  */
 function linkToSelect(name: string): string {
-  return name
-    ? linkTo('graph', name, route.value.query)
-    : linkTo('graph', null, { environment: route.value.query.environment });
+  return name ? linkTo('graph', name, route.value.query) : linkTo('graph');
 }
 
 interface NamesProps {

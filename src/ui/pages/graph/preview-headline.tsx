@@ -15,7 +15,7 @@ export function PreviewHeadline({ preview, shown }: PreviewHeadlineProps) {
   const own = all.filter(({ isBorrowed, isAbsent }) => !isBorrowed && !isAbsent).length;
   const borrowed = all.filter(({ isBorrowed }) => isBorrowed).length;
   return (
-    <PageTitle showsAge headline={`${preview} runs ${counted(own, 'service')}, and borrows ${count(borrowed)}.`}>
+    <PageTitle showsAge headline={`${preview} runs ${counted(own, 'service')}, and can borrow ${count(borrowed)}.`}>
       Its base is {baseOf(preview)}. The names of <i class="soft">borrowed services</i> are in grey italics.{' '}
       <a class="action" href={linkTo('previews')}>
         All previews

@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { LocksPage } from '../../../shared/model/locks/lock-service.ts';
 import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
+import { hasChoice, inEnvironment, isChosen, lookupFilter } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -21,8 +22,8 @@ const locksEveryMs = 1_000;
 const shownWaiting = 3;
 
 const Locks: PageComponent = ({ query }) => {
-  const { name, environment, cursor } = query;
-  const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
+  const { name, cursor } = query;
+  const { value: found, error } = useView('locks', [{ ...lookupFilter.value, name, cursor }], locksEveryMs);
   const identity = useIdentity();
   const [chosen, choose] = useState<LockRecord | null>(null);
   // If the rights are unknown, the button is offered, and the confirmation shows a refusal.
@@ -30,19 +31,27 @@ const Locks: PageComponent = ({ query }) => {
     identity === null ||
     (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment, lock.holder?.node));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;
-  if (!page) return <Loading />;
+  if (!found) return <Loading />;
+  const page = { ...found, locks: found.locks.filter(isChosen) };
+  // An environment that has only locks is not part of the top bar's choice.
+  const others = new Set(found.locks.flatMap((lock) => (isChosen(lock) ? [] : (lock.environment ?? []))));
   return (
     <div class="locks">
       <Headline page={page} query={query} />
       {page.locks.length > 0 && <Table locks={page.locks} mayRevoke={mayRevoke} onRevoke={choose} />}
       <p class="buttons">
-        {(name || environment || cursor) && (
+        {(name || cursor) && (
           <a class="action" href={linkTo('locks')}>
             All locks
           </a>
         )}
+        {[...others].map((other) => (
+          <a key={other} class="action" href={linkTo('locks', null, { name, environment: other })}>
+            Locks in {other}
+          </a>
+        ))}
         {page.next !== null && (
-          <a class="action" href={linkTo('locks', null, { name, environment, cursor: page.next })}>
+          <a class="action" href={linkTo('locks', null, { name, cursor: page.next })}>
             Next page
           </a>
         )}
@@ -55,9 +64,13 @@ const Locks: PageComponent = ({ query }) => {
 
 export default Locks;
 
-function Headline({ page: { total }, query }: { readonly page: LocksPage; readonly query: PageRoute['query'] }) {
+function Headline({ page, query }: { readonly page: LocksPage; readonly query: PageRoute['query'] }) {
+  // The total of several pages is that of production only if the cluster has no other environment.
+  const isPaged = page.next !== null || query.cursor !== undefined;
+  const hasTotal = isPaged && (!hasChoice.value || lookupFilter.value.environment !== undefined);
+  const total = hasTotal ? page.total : page.locks.length;
   const subject = total === 0 ? 'No lock' : counted(total, 'lock');
-  const filters = `${query.name ? ` named ${query.name}` : ''}${query.environment ? ` in ${query.environment}` : ''}`;
+  const filters = `${query.name ? ` named ${query.name}` : ''}${inEnvironment.value}${isPaged && !hasTotal ? ' on this page' : ''}`;
   return (
     <PageTitle showsAge headline={`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}>
       A lock is listed while a client holds it or waits for it, for example with{' '}
@@ -74,7 +87,7 @@ interface TableProps {
 
 function Table({ locks, mayRevoke, onRevoke }: TableProps) {
   const hasActions = locks.some(mayRevoke);
-  const hasEnvironments = locks.some(({ environment }) => environment !== undefined);
+  const hasEnvironments = new Set(locks.map(({ environment }) => environment)).size > 1;
   return (
     <table aria-label="Locks">
       <thead>

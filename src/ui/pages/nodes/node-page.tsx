@@ -1,6 +1,7 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import { inEnvironment, isChosen, useHistory, useOverview } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
@@ -10,7 +11,7 @@ import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
 import { NodeDrain } from './node-drain.tsx';
-import { NodeChecks, NodeServices } from './node-sections.tsx';
+import { NodeChecks, NodeServices, OtherEnvironments } from './node-sections.tsx';
 import { shownNodes } from './node-words.ts';
 import './nodes.css';
 
@@ -24,8 +25,8 @@ export default NodePage;
 function Node({ name }: { readonly name: string }) {
   const metadata = { [nodeKey]: name };
   const { value: hosted, error } = useView('list', [{ metadata, limit: maxInstances }]);
-  const { value: overview } = useView('overview', []);
-  const history = useView('history', [{ metadata, grouped: true }]);
+  const { value: overview } = useOverview();
+  const history = useHistory({ metadata, grouped: true });
   if (error) return <h1>{`Cannot show the node ${name}: ${error.message}`}</h1>;
   if (!hosted || !overview) return <Loading />;
   const [node] = shownNodes(hosted.instances, overview);
@@ -39,6 +40,7 @@ function Node({ name }: { readonly name: string }) {
     );
   }
   const instances = hosted.instances.filter((each) => !isNodeInstance(each));
+  const own = instances.filter((each) => isChosen(each.metadata));
   const drain = overview.drained_nodes?.find((each) => each.node === name);
   const facts = [
     node.address,
@@ -48,8 +50,8 @@ function Node({ name }: { readonly name: string }) {
   return (
     <div class="nodes">
       <PageTitle showsAge headline={verdictHeadline(`Node ${name}`, node)}>
-        {instances.length > 0 &&
-          `${count(instances.filter(isServing).length)} of ${counted(instances.length, 'instance')} serving. `}
+        {own.length > 0 &&
+          `${count(own.filter(isServing).length)} of ${counted(own.length, 'instance')}${inEnvironment.value} serving. `}
         {node.problems.map((problem, i) => (
           <bdi key={i}>{`${capitalised(nodeProblemText(problem))}${nodeProblemAdvice(problem) || '.'} `}</bdi>
         ))}
@@ -59,7 +61,8 @@ function Node({ name }: { readonly name: string }) {
       <NodeDrain node={node} instances={instances} />
       <div class="columns">
         <div>
-          <NodeServices node={node} instances={instances} />
+          <NodeServices node={node} instances={own} />
+          <OtherEnvironments node={node} instances={instances} />
           <NodeChecks node={node} />
         </div>
         <div>{changes}</div>

@@ -1,10 +1,12 @@
+import { punctuateList } from '../../../shared/base/text/formats.ts';
 import { isNotChecked, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { CheckStatus } from '../../../shared/replicated/checks/checks.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
 import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
-import { useView } from '../../live/use-view.ts';
+import { inEnvironment, isChosen, useCatalog } from '../../live/environment.ts';
 import { CheckText } from '../../parts/checks.tsx';
 import { Icon, type IconName } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
@@ -22,15 +24,12 @@ export interface NodeProps {
 
 /** Shows each instance beside the verdict on its whole service, which tells a broken machine from a broken service. */
 export function NodeServices({ node, instances }: NodeProps) {
-  const { value: catalog } = useView(
-    'catalog',
-    instances.length > 0 ? [{ services: serviceNamesOf(instances) }] : null,
-  );
+  const { value: catalog } = useCatalog(instances.length > 0 ? { services: serviceNamesOf(instances) } : null);
   return (
     <section>
       <div class="heading">
         <h2>Services</h2>
-        {instances.length === 0 && <span class="soft">The node has no service.</span>}
+        {instances.length === 0 && <span class="soft">The node has no service{inEnvironment.value}.</span>}
       </div>
       {instances.length > 0 && (
         <table aria-label="Services">
@@ -55,6 +54,18 @@ export function NodeServices({ node, instances }: NodeProps) {
       )}
     </section>
   );
+}
+
+/** A machine can serve several environments, and its drain takes the instances of all of them out of traffic. */
+export function OtherEnvironments({ node, instances }: NodeProps) {
+  const others = new Set(instances.filter(({ metadata }) => !isChosen(metadata)).map(environmentOf));
+  if (others.size === 0) return null;
+  const links = [...others].sort().map((other) => (
+    <a key={other} href={linkTo('nodes', node.name, { environment: other })}>
+      {other}
+    </a>
+  ));
+  return <p class="links none">The node has instances in {punctuateList(links)} too.</p>;
 }
 
 interface ServiceRowProps {

@@ -1,5 +1,6 @@
 import { nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import { allNodes } from '../../../shared/model/nodes/node-records.ts';
+import { useOverview } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -20,7 +21,7 @@ const ranks: Readonly<Record<NodeWithVerdict['colour'], number>> = { bad: 0, war
 /** Lists the nodes, the worst first. */
 const NodesPage: PageComponent = () => {
   const agents = { ...allNodes, limit: maxShown };
-  const { value: overview } = useView('overview', []);
+  const { value: overview } = useOverview();
   const { value: all, error } = useView('list', [agents]);
   const { value: unhealthy } = useView(
     'list',

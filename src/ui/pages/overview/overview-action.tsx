@@ -1,11 +1,12 @@
 import type { Problem } from '../../../shared/model/overview.ts';
+import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { isDownInProduction, servingCount } from '../../parts/shown-verdict.ts';
+import { servingCount } from '../../parts/shown-verdict.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
 interface Action {
@@ -22,22 +23,23 @@ interface Action {
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, affected_total: total } = problem;
   const node = problem.verdict.failure?.node;
+  // The commands name the environment, because otherwise an instance in another one would end a wait.
+  const only = namedEnvironmentOf(problem.verdict);
+  const about = (verb: string, ...options: readonly string[]) =>
+    command(verb, [service], ...(only ? [`--environment ${only}`] : []), ...options);
   if (node !== undefined) {
     const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
-    return { title: 'What to do', advice, commands: [command('why', [service]), command('nodes', [])] };
+    return { title: 'What to do', advice, commands: [about('why'), command('nodes', [])] };
   }
   if (kind === 'failing_calls')
-    return { title: 'What to do', advice: 'This command shows the reports.', commands: [command('why', [service])] };
+    return { title: 'What to do', advice: 'This command shows the reports.', commands: [about('why')] };
   if (instances === 0 || kind === 'down') {
-    // The command names the environment, because otherwise an instance in another environment would end the wait.
-    const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
-    const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
-    const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only.environment}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
-    const filter = only ? [`--environment ${only.environment}`] : [];
+    const verb = instances === 0 ? 'Start' : 'Restart';
+    const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
     return {
       title: `How to ${verb.toLowerCase()}`,
       advice,
-      commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
+      commands: [about('why'), about('wait', '--timeout 10m')],
     };
   }
   const overdue = problem.verdict.drained?.filter((each) => each.overdue) ?? [];
@@ -53,12 +55,12 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   if (kind === 'unserved' || kind === 'below_minimum') {
     const advice =
       'Start another instance, or undrain one on the page of the service. If the registry has no result for an instance, wait for its heartbeat or look at its checks or its source. This command shows the state of each instance.';
-    return { title: 'How to restore', advice, commands: [command('get', [service])] };
+    return { title: 'How to restore', advice, commands: [about('get')] };
   }
   if (kind === 'expired') {
     const advice =
       'The first command says why the instances were lost. Start new instances in the same environment, and the second command shows when they register.';
-    return { title: 'What to do', advice, commands: [command('why', [service]), command('watch', [service])] };
+    return { title: 'What to do', advice, commands: [about('why'), about('watch')] };
   }
   // Draining is suggested only for flapping instances, and only if clients have another instance to call. Clients skip
   // an unhealthy instance anyway.
@@ -68,7 +70,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
         ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
         : '';
     const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
-    return { title: 'What to do', advice, commands: [command('history', [service])] };
+    return { title: 'What to do', advice, commands: [about('history')] };
   }
   return adviseDrain(problem, failing);
 }

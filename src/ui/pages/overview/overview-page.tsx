@@ -4,6 +4,7 @@ import { roleOf } from '../../../shared/model/member-role.ts';
 import type { Overview as OverviewValue } from '../../../shared/model/overview.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { type TroubleClause, troubleClauses } from '../../../shared/model/trouble.ts';
+import { inEnvironment, useCatalog, useHistory, useOverview } from '../../live/environment.ts';
 import { hasLeader, isLost } from '../../live/freshness.ts';
 import { replacedClusters, useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/cluster-attention.tsx';
@@ -34,15 +35,15 @@ const changesShown = 24;
 
 const Overview: PageComponent = () => {
   const { value: status } = useView('status', []);
-  const { value: overview } = useView('overview', []);
+  const { value: overview } = useOverview();
   const isLarge = (overview?.services ?? 0) > maxServicesInStrip;
-  const { value: catalog } = useView('catalog', [{ limit: isLarge ? 2 : maxServicesInStrip }]);
-  const changes = useView('history', [{ grouped: true }]);
+  const { value: catalog } = useCatalog({ limit: isLarge ? 2 : maxServicesInStrip });
+  const changes = useHistory({ grouped: true });
   if (!status || !overview || !catalog) return <Loading />;
   // The registry is empty if it lists only its own members. If all other services have failed, the page shows their
   // problems.
   const hasNoFailures = overview.problems_total === 0 && !overview.failures_known_since && !overview.vanished_services;
-  const isEmpty = hasNoFailures && catalog.services.every(({ name }) => name === 'manifest');
+  const isEmpty = hasNoFailures && !overview.environments && catalog.services.every(({ name }) => name === 'manifest');
   // The page waits for the history, which decides between the empty page and the normal overview.
   if (isEmpty && canRegister(status) && !changes.value && !changes.error) return <Loading />;
   if (isEmpty && canRegister(status) && changes.value?.changes.every(({ record }) => record.name === 'manifest')) {
@@ -149,7 +150,9 @@ function Statement({ status, overview }: HeadlineProps) {
   if (overview.not_checked) return notCheckedHeadline(overview.not_checked);
   // After a new cluster began, or with a short history, the registry can have missed failures.
   const isComplete = hasLeader.value && replacedClusters.value === 0 && !overview.failures_known_since;
-  return isComplete && instances > 0 ? 'All services are up.' : 'No problem is known.';
+  return isComplete && instances > 0
+    ? `All services${inEnvironment.value} are up.`
+    : `No problem is known${inEnvironment.value}.`;
 }
 
 function ClusterState({ status }: { readonly status: ClusterStatus }) {

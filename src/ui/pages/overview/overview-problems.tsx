@@ -11,6 +11,7 @@ import type { FailedRegion, Overview, Problem } from '../../../shared/model/over
 import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nowMs } from '../../live/clock.ts';
+import { environment, isChosen } from '../../live/environment.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
 import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
@@ -21,7 +22,7 @@ import { Skippable } from '../../parts/lists/skippable.tsx';
 import type { ServingStep } from '../../parts/marked-steps.ts';
 import { NoteText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
-import { isDownInProduction, isOutage, shownVerdict } from '../../parts/shown-verdict.ts';
+import { isOutage, shownVerdict } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
@@ -52,7 +53,7 @@ export function ProblemList({ status, overview }: ProblemsProps) {
   const causes = [
     ...(hasClusterProblem && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
     ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
-    ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
+    ...(unknown > 0 ? [<Unreported key="unreported" total={unknown} />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
     ...(overview.silences ?? []).map((each, i) => (
       <SilenceText key={`silence ${i}`} silence={each} problems={problems} />
@@ -249,15 +250,17 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
   const { verdict } = problem;
   const { icon, text } = shownVerdict(verdict);
   const [isOpen, setOpen] = useState(false);
+  // The instances and the changes of a borrowed service are in another environment.
+  const own = isChosen(verdict) ? {} : { environment: verdict.environment };
   return (
     <>
       <Icon name={icon} label={text} />
       <div>
         <p>
-          <a href={linkTo('services', service)}>
+          <a href={linkTo('services', service, own)}>
             <b>{service}</b>
           </a>{' '}
-          <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
+          <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem, environment.value)}</span>
         </p>
         {service !== 'manifest' && <ProblemFacts problem={problem} rows={rows} />}
         <p class="soft links">
@@ -270,7 +273,7 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
           ) : (
             <>
               <Impact problem={problem} /> <Outlook problem={problem} />{' '}
-              <a href={linkTo('services', service)}>
+              <a href={linkTo('services', service, own)}>
                 Find out why<span class="spoken">: {service}</span>
               </a>
               {problem.dependents_total > 0 && [
@@ -285,7 +288,7 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
       </div>
       <div class="history">
         <UpHistory problem={problem} />
-        <a class="action" href={linkTo('timeline', null, { service })} aria-label={`Changes of ${service}`}>
+        <a class="action" href={linkTo('timeline', null, { service, ...own })} aria-label={`Changes of ${service}`}>
           Changes
         </a>
       </div>
@@ -320,7 +323,7 @@ function Impact({ problem }: { readonly problem: Problem }) {
         (atRisk.length === 0 && problem.verdict.failing_calls
           ? `. At risk: ${count(others)} more`
           : ` and ${count(others)} more`)}
-      {isDownInProduction(problem) && ' in production. The list covers all environments'}.
+      .
     </>
   );
 }
@@ -356,9 +359,8 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 
 /** Plots how many instances served in the last 30 minutes. Only the part since the problem began is coloured. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
-  const { up_history, since } = problem;
+  const { up_history, since, instances } = problem;
   const history = up_history.map(({ at, up }) => ({ atMs: Date.parse(at), serving: up }));
-  const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
   const width = 112;
   const height = 16;
   const highest = Math.max(1, instances, ...history.map(({ serving }) => serving));

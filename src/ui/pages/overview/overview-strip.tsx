@@ -1,14 +1,7 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import {
-  failingCount,
-  isDownInProduction,
-  isOutage,
-  shareText,
-  shownVerdict,
-  unalarmedCount,
-} from '../../parts/shown-verdict.ts';
+import { failingCount, isOutage, shareText, shownVerdict, unalarmedCount } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
 
@@ -104,7 +97,6 @@ function partsOf(counts: Counts): Counts[] {
 function servicesOf(services: readonly ServiceSummary[], overview: Overview): Shown[] {
   const isEachInstance = overview.instances <= maxInstancesInStrip;
   const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
-  const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
   const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
   const shown = services.map((service) => {
     const { name, instances } = service;
@@ -114,8 +106,6 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
     const title = problem ? titleOf(problem) : `${name}: ${shareText(service, instances)}`;
     const isDown = problem !== undefined && isOutage(problem);
     if (isEachInstance) {
-      // A service that production needs but that has no instance there gets one gap, although nothing has expired.
-      const gaps = Math.min(maxGaps, missing || Number(down.has(name) && unhealthy === 0));
       return {
         name,
         title,
@@ -123,7 +113,7 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
         up,
         unhealthy,
         unknown: Math.max(0, instances - up - unhealthy),
-        missing: gaps,
+        missing: Math.min(maxGaps, missing),
       };
     }
     const state = !problem ? 'up' : problem.verdict.state === 'unknown' ? 'unknown' : 'unhealthy';

@@ -1,7 +1,9 @@
 import type { Preview, ServiceNode } from '../../../shared/model/dependencies.ts';
+import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { removalWord } from '../../parts/lists/removal-word.ts';
 import { shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { Since } from '../../parts/time.tsx';
 import { counted } from '../../parts/words.ts';
@@ -55,7 +57,10 @@ function Row({ preview: { environment, base, services, since } }: { readonly pre
       </td>
       <td class="wide">{base}</td>
       <td class="links">
-        {services.map((service, i) => [i > 0 && ', ', <OwnService key={service.name} service={service} />])}
+        {services.map((service, i) => [
+          i > 0 && ', ',
+          <OwnService key={service.name} service={service} environment={environment} />,
+        ])}
       </td>
       <td class="number">
         <Since time={since} />
@@ -64,13 +69,21 @@ function Row({ preview: { environment, base, services, since } }: { readonly pre
   );
 }
 
-function OwnService({ service }: { readonly service: ServiceNode }) {
+function OwnService({ service, environment }: { readonly service: ServiceNode; readonly environment: string }) {
   const verdict = verdictOfService(service);
   const { text, colour } = shownVerdict(verdict);
+  const query = { services: [service.name], environment, limit: 1 };
+  const last = useView('history', service.instances === 0 ? [query] : null).value?.changes[0];
   return (
     <>
-      <a href={linkTo('services', service.name)}>{service.name}</a>
-      {verdict.state !== 'up' && <span class={colour}> ({text})</span>}
+      <a href={linkTo('services', service.name, { environment })}>{service.name}</a>
+      {verdict.state !== 'up' && (
+        <span class={colour}>
+          {' '}
+          ({text}
+          {last && `: ${instanceLabel(last.record)} ${removalWord(last)}`})
+        </span>
+      )}
     </>
   );
 }

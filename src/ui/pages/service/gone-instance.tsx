@@ -1,6 +1,7 @@
 import { silentNodeOf } from '../../../shared/model/nodes/node-problems.ts';
 import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { useEnvironmentOf } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
@@ -14,13 +15,23 @@ interface GoneInstanceProps {
   readonly id: string;
 }
 
+/** Reads the last change of an instance in all environments, and changes to the environment that has or had it. */
+function useInstanceAnywhere(service: string, id: string) {
+  const history = useView('history', [{ services: [service], instance_id: id, limit: 1 }]);
+  const listed = useView('getInstances', [service, { instance_id: id }]);
+  const registered = listed.isCurrent ? listed.value?.[0] : undefined;
+  const past = history.isCurrent && listed.isCurrent ? history.value?.changes[0]?.record : undefined;
+  useEnvironmentOf((registered ?? past)?.metadata);
+  return { ...history, registered };
+}
+
 /** Explains what happened to an instance that the URL names but that is no longer registered. */
 export function GoneInstance({ service, id }: GoneInstanceProps) {
-  const { value: history, isCurrent, error } = useView('history', [{ services: [service], instance_id: id, limit: 1 }]);
+  const { value: history, isCurrent, error, registered } = useInstanceAnywhere(service, id);
   if (error && isCurrent)
     return <p class="gone bad" role="status">{`Cannot show the instance ${id}: ${error.message}`}</p>;
   // While a new id is looked up, `history` still belongs to the previous id.
-  if (!history || !isCurrent) return null;
+  if (!history || !isCurrent || registered) return null;
   const [last] = history.changes;
   const isExpired = last?.type === 'expired';
   // The instance has registered again, and the list of instances will show it in a moment.

@@ -5,10 +5,10 @@ import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { countClause, usualOf } from '../../../shared/model/verdict.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { inEnvironment } from '../../live/environment.ts';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
 import { servingCount, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
-import { countOf } from '../problem-summary.ts';
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
@@ -25,7 +25,7 @@ export function Headline({ summary, problem, graph }: HeadlineProps) {
   const dependents = Math.max(inGraph, summary.dependents, problem?.dependents_total ?? 0);
   const verdict = verdictOfService(summary, problem);
   return (
-    <PageTitle showsAge headline={verdictHeadline(name, shownVerdict(verdict))}>
+    <PageTitle showsAge headline={verdictHeadline(name, shownVerdict(verdict), inEnvironment.value)}>
       <span class="short">{capitalised(countsOf(summary))}</span>.{' '}
       {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
       {versionsText(summary.versions.filter(statedVersion))}
@@ -46,8 +46,6 @@ function countsOf(summary: ServiceSummary): string {
   const serving = servingCount(summary);
   if (serving === 0 && unknown > 0 && unhealthy === 0)
     return `${count(unknown)} of ${counted(instances, 'instance')} ${unknown === 1 ? 'is' : 'are'} unknown`;
-  // The facts have the counts of the other environments.
-  if (verdict?.others && verdict.needs_attention) return countOf(verdict);
   const usual = Math.max(instances, verdict ? usualOf(verdict) : 0);
   return countClause({
     serving,

@@ -1,30 +1,29 @@
-import { isFurther } from '../../../shared/replicated/environment-names.ts';
-import { assumedEnvironment, type InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { withoutHiddenParts } from '../../../shared/replicated/secrets.ts';
 import { imports, typeScriptImport } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
-/** Returns example programs that call or look up a service, keyed by language. @param url the address of the registry */
+/**
+ * Returns example programs that call or look up a service, keyed by language.
+ * @param url the address of the registry
+ * @param environment the environment of the instances, unless that is production
+ */
 export function commandsFor(
   url: string,
   service: string,
   instances: readonly InstanceRecord[],
+  environment?: string,
 ): Readonly<Record<string, string>> {
-  const servers = instances.filter(
-    ({ status, interfaces }) => status === 'up' && /^https?:/.test(interfaces.MCP ?? ''),
-  );
-  // The MCP configuration contains one fixed address, so prefer an instance in production to one in staging.
-  const server =
-    servers.find(({ metadata }) => (metadata.environment ?? assumedEnvironment) === 'production') ??
-    servers.find(({ metadata }) => !isFurther(metadata.environment));
+  const server = instances.find(({ status, interfaces }) => status === 'up' && /^https?:/.test(interfaces.MCP ?? ''));
+  const flags = environment ? [`--environment ${environment}`] : [];
   const mcp = server?.interfaces.MCP && withoutHiddenParts(server.interfaces.MCP);
   const called = calledInterface(instances);
   return {
     curl: `# instances, with the healthy ones first
-curl -s '${url}/v1/services/${service}/instances'
+curl -s '${url}/v1/services/${service}/instances${environment ? `?environment=${environment}` : ''}'
 # changes as they happen
-curl -sN '${url}/v1/watch?service=${service}'`,
-    CLI: cliProgram(url, [command('get', [service]), command('watch', [service])]),
+curl -sN '${url}/v1/watch?service=${service}${environment ? `&environment=${environment}` : ''}'`,
+    CLI: cliProgram(url, [command('get', [service], ...flags), command('watch', [service], ...flags)]),
     ...(called === undefined ? lookups(url, service) : calls(url, service, called)),
     ...(mcp && { MCP: JSON.stringify({ mcpServers: { [service]: { type: 'http', url: mcp } } }, null, 2) }),
   };

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useMemo, useRef, useState } from 'preact/hooks';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../shared/model/dependencies.ts';
@@ -7,11 +7,11 @@ import { minUpProblem } from '../../../shared/model/drains/minimum-texts.ts';
 import type { HistoryPage } from '../../../shared/model/history.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import { xdsObstacleOf } from '../../../shared/model/xds/endpoint.ts';
-import { isFurther } from '../../../shared/replicated/environment-names.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../shared/replicated/records.ts';
 import { toolCountIn } from '../../../shared/search/listed-tools.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
+import { environment, isChosen, lookupFilter, useCatalog, useHistory, useOverview } from '../../live/environment.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { Commands } from '../../parts/commands.tsx';
@@ -20,7 +20,7 @@ import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { onDemand } from '../../parts/on-demand.tsx';
-import { shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
+import { isFromElsewhere, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { byDistance, useSources } from '../../parts/sources.ts';
 import { Since } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
@@ -72,15 +72,16 @@ export default ServicePage;
 
 /** The page of one service, with its instances, changes, dependencies and watchers. */
 function Service({ name, query }: ServiceProps) {
-  const { value: instances, error } = useView('getInstances', [name, {}], heartbeatsEveryMs);
-  const { value: catalog } = useView('catalog', [{ services: [name] }]);
-  const { value: overview } = useView('overview', []);
-  const history = useView('history', [{ services: [name], grouped: true }]);
+  const { value: found, error } = useView('getInstances', [name, lookupFilter.value], heartbeatsEveryMs);
+  const instances = useMemo(() => found?.filter(({ metadata }) => isChosen(metadata)) ?? null, [found]);
+  const { value: catalog } = useCatalog({ services: [name] });
+  const { value: overview } = useOverview();
+  const history = useHistory({ services: [name], grouped: true });
   const [last] = history.value?.changes ?? [];
-  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined, name);
+  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
   const consul = useConsulEntries(name, instances);
   const [action, setAction] = useState<Action | null>(null);
-  const { value: explanation } = useView('why', [{ service: name }]);
+  const { value: explanation } = useView('why', [{ service: name, environment: environment.value }]);
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -97,8 +98,12 @@ function Service({ name, query }: ServiceProps) {
   );
   const problem = overview.problems.find(({ service }) => service === name);
   const why = explanation && <Findings explanation={explanation} hasProblem={problem !== undefined} />;
-  const expectation = explanation?.verdict && (
-    <Expectation name={name} verdict={explanation.verdict} facts={explanation.current_facts ?? []} />
+  const expectation = explanation?.verdict && !isFromElsewhere(explanation.verdict, environment.value) && (
+    <Expectation
+      name={name}
+      verdict={{ ...explanation.verdict, environment: environment.value }}
+      facts={explanation.current_facts ?? []}
+    />
   );
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
@@ -153,8 +158,11 @@ function Service({ name, query }: ServiceProps) {
         <div>
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
           {expectation}
-          <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
-            <EnvironmentNote instances={instances} />
+          <Commands
+            title="Connect"
+            programs={commandsFor(respondingUrl.value, name, instances, lookupFilter.value.environment)}
+          >
+            <EnvironmentNote />
             <DnsName name={name} instances={instances} consul={consul} />
             {instances.some(({ interfaces }) => xdsObstacleOf(interfaces) !== 'no_interface') && (
               <XdsAddress name={name} instances={instances} consul={consul} />
@@ -196,23 +204,12 @@ function InvalidMinimum({ instances }: { readonly instances: readonly InstanceRe
   return found ? <p class="warn">{`${instanceLabel(found)}: ${minUpProblem(found.metadata)}`}</p> : null;
 }
 
-/** Says which environments the example programs reach, if they do not simply reach the only one. */
-function EnvironmentNote({ instances }: { readonly instances: readonly InstanceRecord[] }) {
-  const environments = [...new Set(instances.flatMap(({ metadata }) => metadata.environment ?? []))];
-  const further = environments.find(isFurther);
-  if (further) {
-    return (
-      <p class="soft">
-        These programs and names do not reach a further environment such as {further}. To use one, set
-        MANIFEST_ENVIRONMENT for a client, or name the environment in the lookup.
-      </p>
-    );
-  }
-  if (environments.length < 2) return null;
+function EnvironmentNote() {
+  if (environment.value === assumedEnvironment) return null;
   return (
     <p class="soft">
-      A client calls its own environment, and without one it prefers production. To choose, set MANIFEST_ENVIRONMENT for
-      the client.
+      A client calls its own environment. To reach these instances, set{' '}
+      <code>MANIFEST_ENVIRONMENT={environment.value}</code> for it.
     </p>
   );
 }
@@ -261,7 +258,7 @@ interface RelatedProps {
 }
 
 function Related({ title, services, children }: RelatedProps) {
-  const { value: overview } = useView('overview', []);
+  const { value: overview } = useOverview();
   const problemOf = (name: string) => overview?.problems.find(({ service }) => service === name);
   const list = useRef<HTMLUListElement>(null);
   const [isWhole, showWhole] = useWholeList(list, shownRelated);
@@ -295,16 +292,17 @@ interface RelatedItemProps {
 function RelatedItem({ service, problem }: RelatedItemProps) {
   const verdict = verdictOfService(service, problem);
   const { icon, text, colour } = shownVerdict(verdict);
+  const isLent = isFromElsewhere(verdict, environment.value);
   return (
     <li>
-      <Icon name={icon} label={text} />
+      <Icon name={icon} label={isLent ? `${text} in ${verdict.environment}` : text} />
       <a class={colour === 'bad' ? colour : ''} href={linkTo('services', service.name)}>
         {service.name}
       </a>
       {/* No icon can name a region or an environment. Screen readers get these words from the icon's label. */}
-      {(verdict.region || (verdict.others && verdict.needs_attention)) && (
+      {(verdict.region || isLent) && (
         <span class="soft" aria-hidden="true">
-          {text}
+          {isLent ? `in ${verdict.environment}` : text}
         </span>
       )}
     </li>

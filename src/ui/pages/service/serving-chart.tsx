@@ -3,8 +3,8 @@ import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { nowMs } from '../../live/clock.ts';
+import { useHistory } from '../../live/environment.ts';
 import { isLost, shownAtMs } from '../../live/freshness.ts';
-import { useView } from '../../live/use-view.ts';
 import { markedSteps, stepsFrom } from '../../parts/marked-steps.ts';
 import { clockOffsetMs, clockTime } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
@@ -26,15 +26,14 @@ interface ServingChartProps {
 
 /** Plots how many instances of a service have served. The time of an alarm from callers has another colour. */
 export function ServingChart({ name, instances, verdict }: ServingChartProps) {
-  const { value: history } = useView('history', [{ services: [name], limit: maxChanges }]);
+  const { value: history } = useHistory({ services: [name], limit: maxChanges });
   const known = useMemo(() => (history ? servingSteps(instances, history) : []), [instances, history]);
   const clockMs = (isLost.value ? shownAtMs.value : nowMs.value) + clockOffsetMs.value;
   const endMs = Math.max(clockMs, known.at(-1)?.atMs ?? 0);
   const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? maxSeconds;
   const steps = stepsFrom(endMs - seconds * 1_000, markedSteps(known, verdict));
   const latest = steps.at(-1);
-  // Each environment has its own minimum, so no line fits the sum of several environments.
-  const minimum = verdict?.others ? 0 : (verdict?.min_up ?? 0);
+  const minimum = verdict?.min_up ?? 0;
   const peak = Math.max(0, ...steps.map(({ serving }) => serving));
   const top = Math.max(1, minimum, peak);
   const summary = history && `${count(latest?.serving ?? 0)} now, ${count(peak)} at the peak`;
@@ -42,10 +41,7 @@ export function ServingChart({ name, instances, verdict }: ServingChartProps) {
   return (
     <section class="serving-chart">
       <div class="heading">
-        <h2>
-          Serving
-          {verdict?.others && ' in all environments'}
-        </h2>
+        <h2>Serving</h2>
         <span class="soft">{summary}</span>
       </div>
       <div

@@ -3,7 +3,7 @@ import { isXdsLabel } from '../../../shared/model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { AddressProps } from './dns-name.tsx';
+import { type AddressProps, labelled } from './dns-name.tsx';
 import './sections.css';
 
 const reasons: Readonly<Record<XdsObstacle, string>> = {
@@ -20,7 +20,7 @@ export function XdsAddress({ name, instances, consul }: AddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
   // A service from Consul's API keeps its original name in xDS.
   const original = consul[0]?.Service.Service ?? name;
-  const address = `xds:///${isXdsLabel(original) ? original : name}`;
+  const address = `xds:///${labelled(isXdsLabel(original) ? original : name)}`;
   return (
     <div class="xds-address">
       <p>

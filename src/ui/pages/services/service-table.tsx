@@ -2,8 +2,9 @@ import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { verdictIn, verdictStates } from '../../../shared/model/verdict.ts';
+import { placedVerdictText, verdictStates } from '../../../shared/model/verdict.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { environment } from '../../live/environment.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
@@ -143,7 +144,7 @@ const columns: Readonly<Record<string, Column>> = {
   dependents: {
     title: 'Needed by',
     explanation:
-      'Registered services that need it directly, in all environments. If it has a problem, also services whose last instances expired.',
+      'Registered services that need it directly. If it has a problem, also services whose last instances expired.',
     class: 'wide number',
     key: ({ dependents }) => dependents,
     isDescendingFirst: true,
@@ -286,14 +287,9 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
           >
             {isFilled(nameOf(row)) &&
               ('service' in row ? (
-                <GoneCells problem={row} environment={query.environment} />
+                <GoneCells problem={row} />
               ) : (
-                <ServiceCells
-                  service={row}
-                  maxStrokes={maxStrokes}
-                  problem={problems.get(row.name)}
-                  environment={query.environment}
-                />
+                <ServiceCells service={row} maxStrokes={maxStrokes} problem={problems.get(row.name)} />
               ))}
           </tr>
         ))}
@@ -331,16 +327,14 @@ interface ServiceCellsProps {
   readonly service: ServiceSummary;
   readonly maxStrokes: number;
   readonly problem: Problem | undefined;
-  /** If the list is filtered by an environment, the row counts only the instances in that environment. */
-  readonly environment: string | undefined;
 }
 
 /** Renders the cells of a service. They are memoised, so an unchanged service is not rendered again. */
-function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
+function ServiceCells({ service, maxStrokes, problem }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
-  const { icon, text, colour } = shownVerdict(verdictIn(verdictOfService(service, problem), environment));
-  const serving = servingCount(service, environment);
-  const failing = failingCount(service, environment);
+  const { icon, text, colour } = shownVerdict(verdictOfService(service, problem));
+  const serving = servingCount(service);
+  const failing = failingCount(service);
   const strokes = strokesOf(service, removed, maxStrokes);
   return useMemo(
     () => (
@@ -365,14 +359,15 @@ function Space({ heightPx }: { readonly heightPx: number }) {
   );
 }
 
-/** Renders the cells of a service that has no instances, and that others depend on or whose instances expired. */
-function GoneCells({ problem, environment }: { readonly problem: Problem; readonly environment: string | undefined }) {
-  const { service, dependents_total, last_seen } = problem;
-  const { icon, text, colour } = shownVerdict(verdictIn(problem.verdict, environment));
+/** Renders the cells of a service that needs attention, and that has no instances in the chosen environment. */
+function GoneCells({ problem }: { readonly problem: Problem }) {
+  const { service, dependents_total, last_seen, verdict } = problem;
+  const { icon, colour } = shownVerdict(verdict);
+  const text = placedVerdictText(verdict, environment.value);
   return (
     <>
       <td>{linkedName(service, { icon, text })}</td>
-      <td class="number bad">0</td>
+      <td class={`number ${colour}`}>{count(verdict.serving)}</td>
       <td class={colour} title={text}>
         {text}
       </td>

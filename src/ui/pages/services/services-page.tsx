@@ -1,21 +1,20 @@
 import { useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { verdictsOf } from '../../../shared/model/verdict.ts';
-import { withLongNames } from '../../../shared/replicated/environment-names.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { CatalogQuery } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { QueryableStatus } from '../../../shared/replicated/records.ts';
+import { environment, hasChoice, inEnvironment, useCatalog, useOverview } from '../../live/environment.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
-import { countedServices, notCheckedHeadline, numberOfServices } from '../../parts/counted-services.ts';
+import { countedServices, isUnlisted, notCheckedHeadline, numberOfServices } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { useSources } from '../../parts/sources.ts';
-import { Dropdown, environmentOptions, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
+import { Dropdown, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, type PageRoute, replaceRoute, unknownParameters } from '../../route.ts';
 import { servingSentence } from '../overview/overview-words.ts';
@@ -42,16 +41,21 @@ const maxNamed = 100;
 const maxVersions = 200;
 
 /** The page's URL accepts these filters of `GET /v1/catalog`, under the same names. */
-const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner', 'version', 'region'] as const;
+const filters = ['name', 'status', 'tag', 'interface', 'owner', 'version', 'region'] as const;
 
-/**
- * This value of the status filter exists only in the UI. It selects the services that `GET /v1/overview` lists as
- * problems.
- */
 const needsAttention = 'attention';
 
+/** These values of the status filter exist only in the UI. They select among the problems of `GET /v1/overview`. */
+function selectsProblems(status: string | undefined): boolean {
+  return status === needsAttention || status === 'down';
+}
+
+function problemsWith(status: string | undefined, problems: readonly Problem[]): readonly Problem[] {
+  return status === 'down' ? problems.filter(({ verdict }) => verdict.state === 'down') : problems;
+}
+
 function queryFor(
-  { name, status, tag, interface: type, environment, owner, version, region, datacenter }: Query,
+  { name, status, tag, interface: type, owner, version, region, datacenter }: Query,
   problems: readonly Problem[],
 ): CatalogQuery {
   return {
@@ -60,10 +64,9 @@ function queryFor(
     name,
     tags: tag?.split(','),
     interface: type,
-    environment,
     version,
     metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
-    ...(status === needsAttention
+    ...(selectsProblems(status)
       ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
       : { status: status as QueryableStatus | undefined }),
   };
@@ -81,12 +84,14 @@ function withDatacenter(query: Query, datacenters: readonly (string | undefined)
 
 /** Returns the API request that gives the same services as this page, for the user to copy. */
 function requestFor(query: Query, problems: readonly Problem[], total: number): string {
+  const parameters = new URLSearchParams(hasChoice.value ? { environment: environment.value } : {});
+  const withParameters = (path: string) => (parameters.size > 0 ? `${path}?${parameters}` : path);
   // The catalog cannot express this filter without a list of names: it would return all services.
-  if (query.status === needsAttention && (problems.length === 0 || problems.length > maxNamed)) return '/v1/overview';
-  const parameters = new URLSearchParams();
+  if (selectsProblems(query.status) && (problems.length === 0 || problems.length > maxNamed))
+    return withParameters('/v1/overview');
   for (const filter of filters) {
     const value = query[filter];
-    if (filter === 'status' && value === needsAttention) {
+    if (filter === 'status' && selectsProblems(value)) {
       for (const { service } of problems) parameters.append('service', service);
     } else if (filter === 'tag') {
       for (const tag of value?.split(',') ?? []) parameters.append('tag', tag);
@@ -94,75 +99,58 @@ function requestFor(query: Query, problems: readonly Problem[], total: number): 
   }
   if (query.datacenter) parameters.set('datacenter', query.datacenter);
   if (total > defaultLimit) parameters.set('limit', String(limit));
-  return `/v1/catalog${parameters.size > 0 ? `?${parameters}` : ''}`;
+  return withParameters('/v1/catalog');
 }
 
-/** Tests whether the service has no instances in the given environment, or none at all if no environment is given. */
-function hasNoInstances({ instances, environments }: Problem, environment: string | undefined): boolean {
-  if (!environment) return instances === 0;
-  return environments.some((each) => each.environment === environment && each.instances === 0);
+/** Finds the services that need attention and that the catalog does not list, because they have no instance here. */
+function useGoneServices(query: Query, problems: readonly Problem[]) {
+  return useMemo(() => {
+    const unlisted = problems.filter(
+      (problem) => problem.service.startsWith(query.name ?? '') && isUnlisted(problem, environment.value),
+    );
+    if (query.status && !selectsProblems(query.status)) return { gone: [], mayMatch: 0 };
+    // Only the names and the verdicts of these services are known, so the other filters cannot test them. Without a
+    // notice, a team that filters by owner would miss its services that are completely down.
+    const isTestable = filters.every((filter) => !query[filter] || filter === 'name' || filter === 'status');
+    return isTestable ? { gone: unlisted, mayMatch: 0 } : { gone: [], mayMatch: unlisted.length };
+  }, [problems, query]);
 }
 
-/** Finds the services that the catalog does not list for this query, because they have lost their instances. */
-function useGoneServices(query: Query, problems: readonly Problem[], services: readonly ServiceSummary[]) {
-  const used = filters.filter((filter) => query[filter]);
-  // List services without instances only if every filter can be applied to them. Only their names and environments are
-  // known, and that they need attention.
-  const isWithGone = used.every(
-    (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
-  );
-  const listed = useMemo(() => new Set(used.length > 0 ? services.map(({ name }) => name) : []), [services, query]);
-  const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
-  const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
-  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
-  // The overview does not always name the environments of the instances that a service has lost.
-  const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
-    instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
-  // A service that has left production may match too: its remaining instances can have another owner or other tags.
-  const hasLeftProduction = (problem: Problem) =>
-    !isWithGone && !query.environment && hasNoInstances(problem, 'production');
-  const unlisted = problems.filter(
-    (problem) => isGone(problem) || (isCandidate(problem) && (mayHaveLeft(problem) || hasLeftProduction(problem))),
-  );
-  const leftEnvironment = query.environment ?? (unlisted.some(({ instances }) => instances > 0) ? 'production' : null);
-  // Count the services without instances that the filters cannot test, for example because their owners are unknown.
-  // Without a notice, a team that filters by owner would miss its services that are completely down.
-  const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
-  return { gone, mayMatch, leftEnvironment };
-}
-
-export default function ServicesPage({ query: given }: { readonly query: Query }) {
-  const query = useMemo(() => withLongNames(given), [given]);
-  const { value: overview } = useView('overview', []);
+export default function ServicesPage({ query }: { readonly query: Query }) {
+  const { value: overview } = useOverview();
   const own = useView('status', []).value?.datacenter;
   const peers = useSources().flatMap(({ name, remote }) => (remote ? name : []));
   const asked = withDatacenter(query, [own, ...peers]);
   const isPeer = asked.datacenter !== undefined && asked.datacenter !== own;
   // The problems are those of this region, so they say nothing about the copies from a peer region.
-  const problems = useMemo(() => (isPeer ? [] : (overview?.problems ?? [])), [overview, isPeer]);
-  const { value: all } = useView('catalog', [{ limit }]);
-  const { value: found, isCurrent, error } = useView('catalog', [queryFor(asked, problems)]);
+  const problems = useMemo(
+    () => (isPeer ? [] : problemsWith(query.status, overview?.problems ?? [])),
+    [overview, isPeer, query.status],
+  );
+  const { value: all } = useCatalog({ limit });
+  const { value: found, isCurrent, error } = useCatalog(queryFor(asked, problems));
   const shownQuery = useRef(query);
   if (isCurrent) shownQuery.current = query;
   const problemOf = useMemo(() => new Map(problems.map((problem) => [problem.service, problem])), [problems]);
-  const isOnlyProblems = shownQuery.current.status === needsAttention;
+  const isOnlyProblems = selectsProblems(shownQuery.current.status);
   const services = useMemo(
     () => (isOnlyProblems ? found?.services.filter(({ name }) => problemOf.has(name)) : found?.services) ?? [],
     [found, isOnlyProblems && problemOf],
   );
   const isFiltered = filters.some((filter) => query[filter]);
-  const { gone, ...lost } = useGoneServices(query, problems, services);
+  const { gone, mayMatch } = useGoneServices(query, problems);
   if (!overview || !all) return <Loading />;
   if (all.total === 0 && overview.problems_total === 0 && peers.length === 0) {
     return (
       <h1>
-        No services are registered. <a href={linkTo('')}>Register the first one</a>
+        No services are registered{inEnvironment.value}.{' '}
+        {!hasChoice.value && <a href={linkTo('')}>Register the first one</a>}
       </h1>
     );
   }
   const request = requestFor(asked, problems, found?.total ?? 0);
   const countMatches = (total: number) => {
-    if (query.status === needsAttention) return counted(services.length + gone.length, 'service');
+    if (selectsProblems(query.status)) return counted(services.length + gone.length, 'service');
     return isPeer ? counted(total, 'service') : `${count(total + gone.length)} of ${count(numberOfServices(overview))}`;
   };
   const asksForProblems = query.status === needsAttention && !isPeer;
@@ -182,7 +170,7 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
           {error.message}
         </p>
       ) : (
-        <FilterNotes query={asked} problems={problems} isPeer={isPeer} {...lost} />
+        <FilterNotes query={asked} isPeer={isPeer} mayMatch={mayMatch} />
       )}
       {found && (
         <ServiceTable
@@ -218,19 +206,14 @@ export default function ServicesPage({ query: given }: { readonly query: Query }
 interface FilterNotesProps {
   /** The query as `withDatacenter` returns it. */
   readonly query: Query;
-  readonly problems: readonly Problem[];
   readonly isPeer: boolean;
   readonly mayMatch: number;
-  readonly leftEnvironment: string | null;
 }
 
 /** Explains what the chosen filters cannot show. */
-function FilterNotes({ query, problems, isPeer, mayMatch, leftEnvironment }: FilterNotesProps) {
+function FilterNotes({ query, isPeer, mayMatch }: FilterNotesProps) {
   return (
     <>
-      {query.environment && problems.some(({ instances_expired }) => instances_expired > 0) && (
-        <p class="soft">Removed instances are counted in all environments.</p>
-      )}
       {isPeer && <p class="soft">These are the copies of the services in the peer region {query.datacenter}.</p>}
       {(query.version || query.region) && (
         <p class="soft">
@@ -239,8 +222,8 @@ function FilterNotes({ query, problems, isPeer, mayMatch, leftEnvironment }: Fil
       )}
       {mayMatch > 0 && (
         <p class="soft links">
-          {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
-          well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
+          {counted(mayMatch, 'service')} without instances may match as well.{' '}
+          <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
         </p>
       )}
     </>
@@ -258,7 +241,9 @@ function Headline({ overview }: { readonly overview: Overview }) {
     // Unknown instances have not reported since a restart of the cluster.
     if (unknown > 0) return servingSentence(overview, hasLeader.value);
     if (overview.not_checked) return notCheckedHeadline(overview.not_checked);
-    return overview.failures_known_since ? 'No problem is known.' : `All services ${are} up.`;
+    return overview.failures_known_since
+      ? `No problem is known${inEnvironment.value}.`
+      : `All services${inEnvironment.value} ${are} up.`;
   };
   return (
     <PageTitle showsAge headline={statement()}>
@@ -287,13 +272,6 @@ function Filters({ query, all }: FiltersProps) {
         .slice(0, maxVersions),
     };
   }, [all]);
-  const environments = useMemo(
-    () =>
-      environmentOptions(
-        all.flatMap(({ verdict }) => (verdict ? verdictsOf(verdict) : []).map(({ environment }) => environment)),
-      ),
-    [all],
-  );
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('services', null, { ...query, [filter]: value }));
   };
@@ -308,13 +286,13 @@ function Filters({ query, all }: FiltersProps) {
       <NameFilter value={query.name} onChange={(name) => change('name', name)} />
       {select('status', 'Status', [
         [needsAttention, 'Needs attention'],
+        ['down', 'Down'],
         // The labels explain the API's status: a service is up as soon as one instance is, although its icon shows the
         // worst status.
         ['up', 'At least one up'],
         ['unhealthy', 'All unhealthy'],
         ['unknown', 'None up, some unknown'],
       ])}
-      {select('environment', 'Environment', environments)}
       {select('owner', 'Owner', chosen('owner'))}
       {select('tag', 'Tag', chosen('tag'))}
       {select('interface', 'Interface', chosen('interface'))}

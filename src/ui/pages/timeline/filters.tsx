@@ -1,6 +1,6 @@
-import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
+import type { HistoryQuery } from '../../../shared/model/history.ts';
 import type { ChangeType, QueryableStatus } from '../../../shared/replicated/records.ts';
-import { Dropdown, environmentOptions, NameFilter, TimeFilter } from '../../parts/tools.tsx';
+import { Dropdown, NameFilter, TimeFilter } from '../../parts/tools.tsx';
 import { linkTo, type PageRoute, replaceRoute } from '../../route.ts';
 
 type Query = PageRoute['query'];
@@ -12,7 +12,6 @@ const filters = [
   'instance_id',
   'type',
   'status',
-  'environment',
   'owner',
   'region',
   'tag',
@@ -25,14 +24,13 @@ export function filtersOf(query: Query): Query {
 }
 
 export function historyFilter(query: Query): HistoryQuery {
-  const { name, service, instance_id, type, status, environment, owner, region, tag, since, until } = query;
+  const { name, service, instance_id, type, status, owner, region, tag, since, until } = query;
   return {
     name,
     services: service ? [service] : undefined,
     instance_id,
     types: type ? [type as ChangeType] : undefined,
     status: status as QueryableStatus | undefined,
-    environment,
     metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
     tags: tag ? [tag] : undefined,
     since: since || undefined,
@@ -58,11 +56,9 @@ export interface FiltersProps {
   readonly query: Query;
   /** The selected revision, which stays selected when a filter changes. */
   readonly revision: number | null;
-  /** The filter Environment also offers the further environments of these changes. */
-  readonly changes: readonly PastChange[];
 }
 
-export function Filters({ query, revision, changes }: FiltersProps) {
+export function Filters({ query, revision }: FiltersProps) {
   const used = filtersOf(query);
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('timeline', revision, { ...used, [filter]: value }));
@@ -80,11 +76,6 @@ export function Filters({ query, revision, changes }: FiltersProps) {
       <NameFilter value={query.name} onChange={changeName} />
       {select('type', 'Change', types)}
       {select('status', 'Status', statuses)}
-      {select(
-        'environment',
-        'Environment',
-        environmentOptions(changes.map(({ record }) => record.metadata.environment)),
-      )}
       <TimeFilter title="From" value={query.since} onChange={(time) => change('since', time)} />
       <TimeFilter title="Until" value={query.until} onChange={(time) => change('until', time)} />
       {Object.keys(used).length > 0 && (

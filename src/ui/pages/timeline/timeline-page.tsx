@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../shared/model/history.ts';
+import { environment, hasChoice, useEnvironmentOf, useHistory } from '../../live/environment.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
@@ -41,7 +42,7 @@ interface Pointed {
 /** Shows the latest changes, or the changes before the revision in the URL parameter `before`. */
 function Latest({ query }: { readonly query: Query }) {
   const before = query.before ? Number(query.before) : undefined;
-  const view = useView('history', [{ ...historyFilter(query), before, grouped: true, ...eventsFor(query) }]);
+  const view = useHistory({ ...historyFilter(query), before, grouped: true, ...eventsFor(query) });
   const [pointed, setPointed] = useState<Pointed>({ key: null, change: null });
   // The details show the first change until the user points at another. They stay the same when new changes arrive.
   const first = useRef<Pointed>({ key: null, change: null });
@@ -113,11 +114,12 @@ function subjectOf({ service, instance_id, owner, region, tag }: Query): string 
 function Revision({ revision, query }: { readonly revision: number; readonly query: Query }) {
   const { value: selected, isCurrent, error } = useView('history', [{ before: revision + 1, limit: 1 }]);
   const around: HistoryQuery = { ...historyFilter(query), before: revision + 1 + newerRevisions, ...eventsFor(query) };
-  const view = useView('history', [around]);
+  const view = useHistory(around);
   const page = view.value;
   // While the selected change loads, it can usually be found in the list that the page showed for the previous
   // revision.
   const change = [selected, page].flatMap((each) => each?.changes ?? []).find((each) => each.revision === revision);
+  useEnvironmentOf(change?.record.metadata);
   // If the history has an earlier change but not this one, the revision does not exist. Otherwise it may only be too
   // old.
   const headline = selected && (
@@ -203,7 +205,7 @@ function Changes({ headline, view, error, at, query, revision, children }: Chang
       ) : (
         <Loading />
       )}
-      <FilterLine query={query} revision={revision} changes={view.value?.changes ?? []} />
+      <FilterLine query={query} revision={revision} />
       <p class="spoken" role="status">
         {found.current.text}
       </p>
@@ -268,9 +270,10 @@ function Older({ page, isHeld = false, query }: OlderProps) {
   );
 }
 
-function FilterLine({ query, revision, changes }: FiltersProps) {
+function FilterLine({ query, revision }: FiltersProps) {
   const parameters = new URLSearchParams(filtersOf(query));
   const before = revision === null ? query.before : String(revision + 1 + newerRevisions);
+  if (hasChoice.value) parameters.set('environment', environment.value);
   if (revision === null) parameters.set('grouped', 'true');
   if (before) parameters.set('before', before);
   if (eventsFor(query).cluster_events) parameters.set('cluster_events', 'true');
@@ -279,7 +282,7 @@ function FilterLine({ query, revision, changes }: FiltersProps) {
       request={`/v1/history?${parameters}`}
       ignored={unknownParameters(query, [...Object.keys(filtersOf(query)), 'before'])}
     >
-      <Filters query={query} revision={revision} changes={changes} />
+      <Filters query={query} revision={revision} />
     </Tools>
   );
 }

@@ -1,7 +1,8 @@
 import type { SearchHit } from '../../../shared/model/overview.ts';
 
 /** A search result, with a score for how well it matches the search text. */
-export interface Fitting extends Pick<SearchHit, 'kind'> {
+export interface Fitting {
+  readonly kind: SearchHit['kind'] | 'environment' | 'preview';
   readonly title: string;
   /** A higher score is a better match. The score is 0 if the result only looks similar to the search text. */
   readonly fit: number;

@@ -1,7 +1,10 @@
 import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
 import type { SearchHit } from '../../../shared/model/overview.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
+import { environments, hasChoice, isChosen, lookupFilter } from '../../live/environment.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';
@@ -24,7 +27,7 @@ const possibleTask = /\p{L}{3}.*\s|\s.*\p{L}{3}|^\p{L}{3,}$/u;
 /** Names of services and ids of instances consist of these characters. */
 const possibleId = /^[a-z0-9-]+$/i;
 
-export interface Hit extends SearchHit, Fitting {
+export interface Hit extends Omit<SearchHit, 'kind'>, Fitting {
   readonly link: string;
   /**
    * If the result is no longer registered, this is its last change. People search for removed instances that alerts
@@ -43,13 +46,13 @@ export interface Hits extends Pick<ShownView<unknown>, 'error'> {
   readonly isComplete: boolean;
 }
 
-/** Searches the registered services and instances for a text, then the recently removed ones, and then by task. */
+/** Searches the registered services, instances and environments for a text, then the recently removed ones, and then by task. */
 export function useHits(text: string): Hits {
   const whole = useView('search', text ? [{ text: text.slice(0, maxLength), limit: maxHits }] : null);
   const alternative = whole.isCurrent && whole.value?.length === 0 ? alternativeTo(text.slice(0, maxLength)) : null;
   const others = useView('search', alternative ? [{ text: alternative, limit: maxHits }] : null);
   const { value, isCurrent, error } = alternative ? others : whole;
-  const found = (value ?? []).map((hit) => hitOf(hit, text));
+  const found = [...(value ?? []).map((hit) => hitOf(hit, text)), ...findEnvironments(text)];
   // Without an exact match, look for a removed service or instance of this name. Otherwise a search for the expired
   // service `order` would offer only `order-history`.
   const isGone = isCurrent && possibleId.test(text) && !found.some((hit) => isExact(hit, text));
@@ -76,9 +79,25 @@ export function useHits(text: string): Hits {
   };
 }
 
+function findEnvironments(text: string): readonly Hit[] {
+  const names = text && hasChoice.value ? environments.value.map(({ environment }) => environment) : [];
+  return names
+    .filter((name) => name.includes(text.toLowerCase()))
+    .map((name) => ({
+      kind: isPreview(name) ? 'preview' : 'environment',
+      title: name,
+      match: name,
+      link: linkTo('', null, { environment: name }),
+      fit: fitOf(name, text),
+    }));
+}
+
 /** Finds the services that can do a task, in the same way as the MCP tool `find_capability`. */
 function useServicesFor(task: string | null) {
-  const { value, isCurrent } = useView('capabilities', task ? [{ task, limit: maxForTask }] : null);
+  const { value, isCurrent } = useView(
+    'capabilities',
+    task ? [{ ...lookupFilter.value, task, limit: maxForTask }] : null,
+  );
   const hits = (task && isCurrent && value ? value : []).map(({ name, status, metadata }): Hit => {
     const hit = hitOf({ kind: 'service', service: name, status, match: descriptionIn(metadata) ?? name }, name);
     return { ...hit, fit: 0, isForTask: true };
@@ -86,7 +105,7 @@ function useServicesFor(task: string | null) {
   return { hits, isCurrent: !task || isCurrent };
 }
 
-function isAddress({ kind, match }: SearchHit): boolean {
+function isAddress({ kind, match }: Hit): boolean {
   return kind === 'instance' && match.includes(':');
 }
 
@@ -124,8 +143,8 @@ function useRemoved(text: string | null) {
 }
 
 function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
-  const { kind, service, instance, match } = hit;
-  if (standsForNodes(service) && instance && !hit.past) {
+  const { kind, service, instance, match, past } = hit;
+  if (standsForNodes(service) && instance && !past) {
     return {
       ...hit,
       isNode: true,
@@ -141,6 +160,12 @@ function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
       ? linkTo('timeline', null, { region: match })
       : kind === 'tag' || kind === 'owner'
         ? linkTo('services', null, { [kind]: match })
-        : linkTo('services', service ?? null, { instance });
+        : linkTo('services', service ?? null, {
+            instance,
+            ...(past &&
+              !isChosen(past.record.metadata) && {
+                environment: past.record.metadata.environment ?? assumedEnvironment,
+              }),
+          });
   return { ...hit, title: instance ?? service ?? match, link, fit: fitOf(match, text) };
 }

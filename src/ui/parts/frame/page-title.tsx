@@ -23,11 +23,16 @@ export function PageTitle({ headline, showsAge, children }: PageTitleProps) {
   );
 }
 
-/** Returns a headline such as "billing is down." */
-export function verdictHeadline(subject: string, { text, colour }: ShownVerdict) {
+/** Returns a headline such as "billing is down." @param where words such as " in staging" */
+export function verdictHeadline(subject: string, { text, colour }: ShownVerdict, where = '') {
   return (
     <>
-      {subject} <span class={colour}>is {text}</span>.
+      {subject}{' '}
+      <span class={colour}>
+        is {text}
+        {where}
+      </span>
+      .
     </>
   );
 }

@@ -3,8 +3,8 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { useCatalog, useOverview } from '../../live/environment.ts';
 import { isLost } from '../../live/freshness.ts';
-import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
@@ -154,7 +154,7 @@ export function SearchBox() {
           {!isComplete && isLost.value && <p class="soft">The search gets no response</p>}
           <div role="status">
             {isComplete && hits.every(({ past }) => past) && <p class="soft">Nothing registered matches</p>}
-            {isComplete && hits.length === 0 && <p class="soft">Environments and other metadata are not searched</p>}
+            {isComplete && hits.length === 0 && <p class="soft">Other metadata is not searched</p>}
             {hits.length > visibleHits && (
               <p class="soft">{hits.length < maxHits ? `${hits.length} results` : `The first ${maxHits} results`}</p>
             )}
@@ -176,9 +176,9 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
   const names = hits.flatMap(({ kind, service = '', status }) => (kind === 'service' && status ? service : []));
   // The icons need the instance counts from the catalog, because a service's status is `up` as soon as one instance is
   // up.
-  const { value: catalog } = useView('catalog', names.length > 0 ? [{ services: names }] : null);
+  const { value: catalog } = useCatalog(names.length > 0 ? { services: names } : null);
   const services = new Map(catalog?.services.map((service) => [service.name, service]));
-  const { value: overview } = useView('overview', names.length > 0 ? [] : null);
+  const { value: overview } = useOverview(names.length > 0);
   const problems = new Map(overview?.problems.map((problem) => [problem.service, problem]));
   const list = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {

@@ -1,12 +1,15 @@
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { AccountMenu } from '../../access/account.tsx';
 import { session } from '../../access/session.ts';
+import { environments } from '../../live/environment.ts';
 import { connection, hasLeader, respondingUrl, state } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { isRemoved, isWaiting } from '../cluster/election.ts';
+import { EnvironmentChoice } from './environment-choice.tsx';
 import { SearchBox } from './search.tsx';
 import { isDark, switchTheme } from './theme.ts';
 import '../lists/skippable.css';
@@ -19,6 +22,7 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['nodes', 'Nodes'],
   ['graph', 'Graph'],
   ['timeline', 'Timeline'],
+  ['previews', 'Previews'],
   ['locks', 'Locks'],
   ['keys', 'Keys'],
   ['cluster', 'Cluster'],
@@ -79,7 +83,10 @@ function Brand() {
 
 export function TopBar({ page }: { readonly page: string }) {
   const isAdmin = session.value?.identity.admin;
-  const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || isAdmin);
+  const hasPreviews = page === 'previews' || environments.value.some(({ environment }) => isPreview(environment));
+  const links = [...pageTitles].filter(([name]) =>
+    name === 'previews' ? hasPreviews : !adminPages.includes(name) || isAdmin,
+  );
   return (
     <header class={isAdmin ? 'top-bar admin' : 'top-bar'}>
       <div>
@@ -87,6 +94,7 @@ export function TopBar({ page }: { readonly page: string }) {
           Skip to content
         </button>
         <Brand />
+        <EnvironmentChoice />
         <nav aria-label="Pages">
           {links.map(([name, title]) => (
             <a key={name} href={linkTo(name)} aria-current={name === page ? 'page' : undefined}>

@@ -4,7 +4,6 @@ import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { linkTo } from '../../route.ts';
@@ -37,7 +36,6 @@ export interface ChangeRowProps {
 /** Renders one change, or a group of equal changes of a service, as a row of a list. */
 export function ChangeRow({ change, service, isNew = false, isSelected = false, query, onPoint }: ChangeRowProps) {
   const { at, first_at, revision } = change;
-  const { environment } = change.record.metadata;
   // Remember the first value of `isNew`. Otherwise the arrival of the next change would cut the highlight short.
   const [wasNew] = useState(isNew);
   return (
@@ -58,8 +56,7 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
       </a>
       <Icon name={iconOf(change)} isNamed={false} />
       <span class="what" onPointerEnter={addTitleIfCut}>
-        <Subject change={change} service={service} />
-        {isPreview(environment) && <span class="soft"> in {environment}</span>} <What change={change} />
+        <Subject change={change} service={service} /> <What change={change} />
         {change.count > change.instances && <span class="soft">, {count(change.count)} times</span>}
         {Date.parse(at) - Date.parse(first_at) >= longMs && <span class="soft">, since {clockTime(first_at)}</span>}
         <Reason change={change} />

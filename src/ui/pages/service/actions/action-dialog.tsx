@@ -8,6 +8,8 @@ import { defaultWeight, maxWeight } from '../../../../shared/replicated/maintena
 import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
 import { askMember } from '../../../access/ask-member.ts';
+import { hasChoice, inEnvironment } from '../../../live/environment.ts';
+import { useView } from '../../../live/use-view.ts';
 import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
 import { RefusedDrain, refusalText } from '../../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../../parts/actions/failure-text.ts';
@@ -19,15 +21,17 @@ const shownDependents = 10;
 
 interface ActionDialogProps {
   readonly action: Action;
-  /** The current instances of the service. The predicted effects follow them while the dialog is open. */
+  /** The instances that the page shows. */
   readonly instances: readonly InstanceRecord[];
   readonly graph: DependencyGraph | null;
   readonly onClose: () => void;
 }
 
 /** Asks the user to confirm an action on an instance. */
-export function ActionDialog({ action, instances, graph, onClose }: ActionDialogProps) {
+export function ActionDialog({ action, instances: shown, graph, onClose }: ActionDialogProps) {
   const { kind, instance } = action;
+  // The effects name the environment if the service has others, and follow the instances while the dialog is open.
+  const instances = useView('getInstances', hasChoice.value ? [instance.name, {}] : null).value ?? shown;
   const [reason, setReason] = useState('');
   const [weight, setWeight] = useState(instance.weight ?? defaultWeight);
   const [refusal, setRefusal] = useState<Shortfall | null>(null);
@@ -40,7 +44,7 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
   const dependents = graph ? [{ text: dependentsText(graph, instance.name) }] : [];
   return (
     <Confirmation
-      title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instanceLabel(instance)}?`}
+      title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instanceLabel(instance)}${inEnvironment.value}?`}
       effects={[...effectsOf(action, instances, weight), ...dependents]}
       label={force ? 'Force the drain' : labels[kind]}
       isDestructive={kind === 'deregister' || force}

@@ -182,9 +182,12 @@ function lostListings(
 
 function shareOf(instance: InstanceRecord, others: readonly InstanceRecord[], weight: number): Effect {
   if (!isServing(instance)) return { text: 'The weight takes effect when the instance is up and not draining.' };
-  const rest = others.filter(isServing).reduce((sum, other) => sum + (other.weight ?? defaultWeight), 0);
+  const siblings = others.filter((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
+  const rest = siblings.reduce((sum, other) => sum + (other.weight ?? defaultWeight), 0);
   if (rest === 0)
-    return { text: 'No other instance is up and not draining, so this one gets all requests with any weight.' };
+    return {
+      text: `No other instance${whereOf(instance, others)} is up and not draining, so this one gets all requests with any weight.`,
+    };
   const percent = (own: number) => `${Number(((100 * own) / (own + rest)).toFixed(1))}%`;
   const now = percent(instance.weight ?? defaultWeight);
   return {
