@@ -47,7 +47,7 @@ export async function readReports(member: Member, { name, environment }: Service
   const { appliedIndex } = member.status();
   const callsReportedMs = findLatestCallReportMs(member);
   const [{ value: overview }, { value: why }] = await Promise.all([
-    registry.overview({ environment: environment ?? 'production' }),
+    registry.overview({ environment }),
     registry.why({ service: name, environment }),
   ]);
   const own = (verdict: Verdict | undefined) =>
