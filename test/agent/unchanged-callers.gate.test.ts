@@ -122,7 +122,12 @@ describe('h2ping', () => {
       }),
     ];
     expect(responses.map(({ ok }) => ok)).toEqual(Array(3).fill(isAccepted));
-    if (!isAccepted) return expect(await responses[0]?.text()).toContain('when all members run a release');
+    if (!isAccepted) {
+      expect(await responses[0]?.text()).toContain('when all members run a release');
+      // An agent takes the status 503 for an outage, and would not report the cause.
+      expect([responses[2]?.status, await responses[2]?.text()]).toEqual([400, expect.stringContaining('h2ping')]);
+      return;
+    }
     await expect.poll(() => probed).toContainEqual(expect.objectContaining({ type: 'h2ping', target: '127.0.0.1:2' }));
     await expect.poll(() => probed).toContainEqual(expect.objectContaining({ target: '127.0.0.1:3', tls: true }));
   });
