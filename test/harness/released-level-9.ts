@@ -8,7 +8,7 @@ type Item = Readonly<Record<string, unknown>>;
 export interface LevelNineContent {
   /** A restore keeps these. */
   readonly lasting: Readonly<Record<'keys' | 'rights' | 'sources' | 'sourceInstances', readonly Item[]>>;
-  /** A restart keeps these, and a restore ends them. */
+  /** A restart keeps these, and a restore ends or revokes them. */
   readonly leased: Readonly<Record<'lockedKeys' | 'sessions' | 'locks' | 'leaders', readonly Item[]>>;
   /** A restart keeps these, and may add to them. */
   readonly past: Readonly<Record<'audit' | 'reasons' | 'clusterEvents', readonly Item[]>>;

@@ -116,7 +116,12 @@ test.each(archives)('a member continues with the backup in %s', async (archive) 
   await cluster.leader(60_000);
   await continues();
   if (levelNine) {
-    const leased = { lockedKeys: [], sessions: [], locks: [], leaders: [] };
+    // The holders have a ttl of an hour, for which they block their locks.
+    const locks = levelNine.leased.locks.map(({ name, holder }) => ({
+      name,
+      holder: { ...(holder as object), revoked: true },
+    }));
+    const leased = { lockedKeys: [], sessions: [], locks, leaders: [] };
     expect(await levelNineContentOf(cluster.url(0))).toMatchObject({ lasting: levelNine.lasting, leased });
   }
 });
