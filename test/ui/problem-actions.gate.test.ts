@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { projectDirectory } from '../harness/python.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
 const unhealthy = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
@@ -39,7 +39,7 @@ describeInBrowser('the action of a problem', () => {
       .locator('.startup')
       .getByRole('link', { name: /ledger.*missing$/ })
       .waitFor();
-    expect(await page.locator('h1').textContent()).toContain('ledger is missing.');
+    expect(await headline(page).textContent()).toContain('ledger is missing.');
     await page.goto(`${registry.url}/ui/#/services`);
     const outage = page.getByRole('row', { name: 'ledger' }).getByText('missing');
     await outage.waitFor();
