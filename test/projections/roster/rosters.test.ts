@@ -132,7 +132,7 @@ test.each([{ environment: 'production' }, { region: 'eu' }] as const)(
 test('an instance that moves to another environment takes its minimum along', () => {
   run('a', { min_up: 1 });
   stage.start('web/a', { host: 'host-a', min_up: 1, environment: 'staging' });
-  expect(stage.verdict()).toMatchObject({ state: 'up', environment: 'staging', others: [{ state: 'stopped' }] });
+  expect(stage.verdict()).toMatchObject({ state: 'stopped', others: [{ state: 'up', environment: 'staging' }] });
 });
 
 test('instances flap side by side, even after the single failure of another one', () => {

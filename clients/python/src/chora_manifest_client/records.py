@@ -254,7 +254,19 @@ class FailedRegion(TypedDict):
     since: Optional[str]
 
 
+class EnvironmentState(TypedDict):
+    """An environment or a preview that has an instance or a problem."""
+
+    environment: str
+    #: The number of its own services that are in trouble.
+    problems: int
+
+
 class _OptionalOfOverview(TypedDict, total=False):
+    #: The environment that the query has named.
+    environment: str
+    #: All environments, whatever the query has named, with production first.
+    environments: List[EnvironmentState]
     #: At most 10 nodes that need attention, each with its ``node``, ``address``, ``kind``, ``services`` and ``since``.
     node_problems: List[Dict[str, Any]]
     node_problems_total: int

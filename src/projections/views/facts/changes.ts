@@ -26,19 +26,20 @@ export function beginningsOf(facts: readonly FoundFact[]): number[] {
 }
 
 /** States the instances that have left the environment of the scene for another one, while nothing has replaced them. */
-export function* findingMoves({ allEvents, covers, roster, verdict }: Scene): Sliced<FoundFact[]> {
+export function* findingMoves({ allEvents, events, covers, roster, verdict }: Scene): Sliced<FoundFact[]> {
   const byWords = new Map<string, RegistryEvent[]>();
-  const changes = verdict.vacancies ? yield* findingChanges(allEvents, new Set()) : [];
+  const mayHaveMoved = verdict.vacancies && allEvents.length > events.length;
+  const changes = mayHaveMoved ? yield* findingChanges(allEvents, new Set()) : [];
   for (const { kind, event, replaced, before, after } of changes) {
     const { id = '', metadata } = replaced?.registration ?? {};
     if (kind === 'move' && covers(metadata?.environment) && roster?.vacancies.get(id))
       append(byWords, `moved from ${before} to ${after}`, event);
   }
-  return [...byWords].slice(-maxReasons).map(([words, events]) => {
-    const labels = [...new Set(events.map(({ instance }) => labelOf(instance)))].sort();
-    const atMs = events.at(-1)?.atMs ?? 0;
-    const moved = phrase`${events.length > 1 ? 'By' : 'At'} ${timeOf(atMs)}, ${nameInstances(labels)} ${words}.`;
-    const instances = aboutInstances(events.map(({ instance }) => instance.registration.id));
+  return [...byWords].slice(-maxReasons).map(([words, moves]) => {
+    const labels = [...new Set(moves.map(({ instance }) => labelOf(instance)))].sort();
+    const atMs = moves.at(-1)?.atMs ?? 0;
+    const moved = phrase`${moves.length > 1 ? 'By' : 'At'} ${timeOf(atMs)}, ${nameInstances(labels)} ${words}.`;
+    const instances = aboutInstances(moves.map(({ instance }) => instance.registration.id));
     return { kind: 'change', seen: 'move', subject: labels[0] ?? '', atMs, ...instances, ...moved };
   });
 }

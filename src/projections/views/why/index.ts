@@ -112,7 +112,7 @@ export function explain(
 
 async function explainNow(sources: Sources, query: WhyQuery): Promise<Draft> {
   const [{ reader, nowMs }, { service }] = [sources, query];
-  const ofNode = await reader.run(explainingNode(sources, service));
+  const ofNode = !sources.catalog.has(service) && (await reader.run(explainingNode(sources, service)));
   if (ofNode) return { statements: toStatements('history', [ofNode]), facts: [], affected: [] };
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
   const { startMs } = reader.start;

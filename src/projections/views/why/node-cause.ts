@@ -59,10 +59,10 @@ export function summaryOfNodes({ node_problems: problems = [] }: Pick<Overview, 
   ]);
 }
 
-/** Answers a question about a node. It returns `undefined` if no node has the name, or if a service has it too. */
+/** Answers a question about a name that no listed service has. It returns `undefined` unless only a node has that name. */
 export function* explainingNode(records: Records, name: string): Sliced<Phrase | undefined> {
   const { catalog, rosters } = records;
-  const isService = catalog.has(name) || rosters.of(name).length > 0 || catalog.dependents.countOf(name) > 0;
+  const isService = rosters.of(name).length > 0 || catalog.dependents.countOf(name) > 0;
   const own = isService ? undefined : anyNodeNamed(catalog, name);
   if (!own) return undefined;
   const problems = (yield* listingNodeProblems(records)).filter(({ node }) => node === nodeNameOf(own.registration));

@@ -9,6 +9,7 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { reaches } from '../reach.ts';
 import { CallTrail } from './call-trail.ts';
@@ -20,6 +21,8 @@ import type { Sources } from './investigation.ts';
 /** The limits of one walk. Each service has its own, so that a crash loop cannot hide the changes of other services. */
 const maxEvents = 2_500;
 const budgetOfWalk = 30;
+/** With more hosts, parsing an address is cheaper than searching it for each of them. */
+const maxComparedHosts = 30;
 
 /** How much all walks together may read from the archive. */
 const totalBudget = 200;
@@ -45,6 +48,8 @@ export class RelatedChanges {
   readonly #problem: Problem;
   /** The nodes, hosts and addresses of the service's instances. */
   readonly #places = new Set<unknown>();
+  /** An address can be one of those places only if it contains one of these hosts. An IPv6 address has many spellings. */
+  readonly #hosts = new Set(['[']);
   #beganRevision = 0;
   #budgetLeft = totalBudget;
 
@@ -124,13 +129,25 @@ export class RelatedChanges {
 
   #notePlaces({ registration }: InstanceHeader): void {
     const located = registration.locate?.() ?? unpackRegistration(registration);
-    for (const place of [nodeNameOf(located), addressOf(located), endpointsOf(located.interfaces)[0]?.host])
+    const endpoints = endpointsOf(located.interfaces);
+    for (const { host } of endpoints) this.#hosts.add(host.toLowerCase());
+    for (const place of [nodeNameOf(located), addressOf(located), endpoints[0]?.host])
       if (place !== undefined) this.#places.add(place);
   }
 
   #isOnOwnHost({ registration }: RegistryEvent['instance']): boolean {
-    const places = [nodeNameOf(registration), addressOf(registration), registration.metadata.node_address];
-    return places.some((place) => this.#places.has(place));
+    if (this.#places.has(nodeNameOf(registration)) || this.#places.has(registration.metadata.node_address)) return true;
+    return this.#mayHaveOwnAddress(registration) && this.#places.has(addressOf(registration));
+  }
+
+  /** Thousands of registrations can precede a problem, and this test saves the parsing of nearly all their addresses. */
+  #mayHaveOwnAddress({ interfaces }: Registration): boolean {
+    if (this.#hosts.size > maxComparedHosts) return true;
+    for (const type in interfaces) {
+      const address = interfaces[type]?.toLowerCase();
+      for (const host of this.#hosts) if (address?.includes(host)) return true;
+    }
+    return false;
   }
 
   *#addingNeighbours(events: readonly RegistryEvent[], known: ReadonlySet<string>): Sliced<void> {

@@ -5,6 +5,7 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import { reaches } from '../reach.ts';
 import type { Covers } from '../subject.ts';
@@ -114,7 +115,9 @@ async function readFailures(
     const step = await batches.next();
     if (step.done) return { failures, isComplete: step.value };
     read += step.value.events.length;
-    const found = step.value.events.flatMap((event) => {
+    // Most events register or update an instance that is up, which neither begins nor ends a failure.
+
+    const found = step.value.events.filter(canConcernFailure).flatMap((event) => {
       const { instance, previous } = event;
 
       if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
@@ -126,6 +129,10 @@ async function readFailures(
     if (found.some(isEnough)) break;
   }
   return { failures, isComplete: false };
+}
+
+function canConcernFailure(event: RegistryEvent): boolean {
+  return event.type === 'status' || isRemoval(event) || event.instance.status !== 'up';
 }
 
 /** Returns the failure with which an event takes an instance out of service, if it does. */
