@@ -431,7 +431,7 @@ class PastChange(_OptionalOfPastChange):
 
 
 class ChangesInInterval(TypedDict):
-    """Number of changes after a time. ``failures`` are instances that became unhealthy or expired."""
+    """Number of changes after a time. ``failures`` are instances that became unhealthy, expired or crashed."""
 
     at: str
     changes: int

@@ -6,6 +6,7 @@ import { joinPhrases, phrase, timeOf, toSentence } from '../../../shared/base/te
 import { noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.ts';
 import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
@@ -19,7 +20,6 @@ import { grouping } from '../verdict/shortage.ts';
 import {
   changesVersion,
   idOf,
-  isCrash,
   isFailureKind,
   kindOfChange,
   kindOfState,

@@ -5,6 +5,7 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, serves } from '../../../shared/model/verdict.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
@@ -13,7 +14,7 @@ import { lostIdReason } from '../../../state/registry/yielding-previews.ts';
 import { isLoss } from '../../roster/observations.ts';
 import { type ReachFacts, reachFor } from '../reach.ts';
 import { reachedTallies, tallying } from '../verdict/tally.ts';
-import { environmentOf, isCrash } from '../why/losses.ts';
+import { environmentOf } from '../why/losses.ts';
 import { removalClauseOf } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact } from './scene.ts';
 

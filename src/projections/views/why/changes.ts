@@ -3,7 +3,7 @@
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { RecordedChange } from '../../../shared/model/causes/explanation.ts';
-import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isCrash, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
@@ -15,7 +15,7 @@ import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { bootedHostsOf, isExpiry, isRemoval } from '../../roster/observations.ts';
-import { environmentOf, isCrash } from './losses.ts';
+import { environmentOf } from './losses.ts';
 import { crashText, listOf, quoted } from './sentences.ts';
 
 interface Description extends Pick<RecordedChange, 'kind' | 'before' | 'after'> {

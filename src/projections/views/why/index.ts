@@ -14,6 +14,7 @@ import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/e
 import { noRefusals, type Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
+import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
@@ -45,7 +46,7 @@ import { collectingFacts, listEarlierChanges } from './facts.ts';
 import { findCausesOfCalls } from './failing-calls.ts';
 import { findBootedNode, type Inquiry, type Investigation, investigate, type Sources } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
-import { earliestMsOf, environmentOf, isCrash, latestMsOf, nameOf } from './losses.ts';
+import { earliestMsOf, environmentOf, latestMsOf, nameOf } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { explainingNode, summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';

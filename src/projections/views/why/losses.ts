@@ -1,4 +1,4 @@
-import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isProbed } from '../../../shared/replicated/checks/checks.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
@@ -55,10 +55,6 @@ export const nameOf = ({ instance }: Loss): string => instance.registration.name
 export const idOf = ({ registration }: InstanceHeader): string => registration.id;
 
 export const environmentOf = ({ registration }: InstanceHeader) => registration.metadata.environment;
-
-export function isCrash(event: RegistryEvent | undefined): boolean {
-  return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
-}
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
 export function isFailureKind(kind: LossKind | null): boolean {
