@@ -11,6 +11,7 @@ import {
   replaceEnvironment,
   useOverview,
 } from '../../live/environment.ts';
+import { isStatusOnly } from '../../live/freshness.ts';
 import { environmentInUrl, linkTo, route, visits } from '../../route.ts';
 import { Icon } from '../icon.tsx';
 import { counted } from '../words.ts';
@@ -18,7 +19,8 @@ import './environment-choice.css';
 
 /** Keeps the list of environments current. A URL without an environment opens production, or else the first one in use. */
 function useEnvironments(): void {
-  const listed = useOverview().value?.environments;
+  // A read that can never succeed would mark the whole page as outdated.
+  const listed = useOverview(!isStatusOnly.value).value?.environments;
   useLayoutEffect(() => {
     environments.value = listed ?? [];
     return () => {
