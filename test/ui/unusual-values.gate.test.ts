@@ -5,12 +5,12 @@ import { instancesOf, startWith } from './registry.ts';
 describeInBrowser('unusual values', () => {
   it('leave no filter blank if they are in the URL', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
-    await using page = await openUi(registry.url, { path: '/services?status=down' });
-    const chosen = () => page.getByRole('combobox', { name: 'Status' }).locator(':checked').allTextContents();
+    await using page = await openUi(registry.url, { path: '/services?tag=gone' });
+    const chosen = () => page.getByRole('combobox', { name: 'Tag' }).locator(':checked').allTextContents();
     await page.getByText('No matching services.').waitFor();
-    expect(await chosen()).toEqual(['down']);
+    expect(await chosen()).toEqual(['gone']);
     await page.getByRole('link', { name: 'Show all' }).click();
-    await expect.poll(chosen).toEqual(['Any status']);
+    await expect.poll(chosen).toEqual(['Any tag']);
   });
 
   it('are no filter if they are empty, as in a link from a template', async () => {
