@@ -5,8 +5,9 @@ import { makingOverview } from '../../src/projections/views/overview-maker.ts';
 import { findingServiceStates } from '../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../src/shared/base/slices.ts';
 import { GraphMaker } from '../../src/shared/model/dependency-graph.ts';
-import { graphIn } from '../../src/shared/model/environment-graph.ts';
+import { omittingPreviews } from '../../src/shared/model/preview-graph.ts';
 import { isPreview } from '../../src/shared/replicated/environment-names.ts';
+import type { Environment } from '../../src/shared/replicated/records.ts';
 import { type Fleet, otherEnvironments, services } from './fleet.ts';
 
 /** All environments draw revisions, lease ids and leader tokens from the same counters, so the previews shift those. */
@@ -37,7 +38,8 @@ export async function readReports(fleet: Fleet): Promise<Record<string, unknown>
     history: history.recent,
     nowMs: position.wallMs,
   };
-  const graph = inOneGo(makingGraph(records, position, new GraphMaker())).value;
+  const graphIn = (environment?: Environment) =>
+    inOneGo(makingGraph({ ...records, environment }, position, new GraphMaker())).value;
   // The other fields of the overview count the whole registry.
   const { problems, service_notes, vanished_services, minimum_notes, drained_instances, silences, instances_lost } =
     inOneGo(makingOverview(catalog, position, history.recent, records)).value;
@@ -52,10 +54,10 @@ export async function readReports(fleet: Fleet): Promise<Record<string, unknown>
       instances_lost,
     },
     metrics: inOneGo(findingServiceStates(records)).services.toSorted((a, b) => a.service.localeCompare(b.service)),
-    graph: graphIn(graph, undefined),
+    graph: inOneGo(omittingPreviews(graphIn())),
   };
   for (const environment of otherEnvironments) {
-    reports[`graph of ${environment}`] = graphIn(graph, environment);
+    reports[`graph of ${environment}`] = graphIn(environment);
     for (const service of services)
       reports[`why ${service} in ${environment}`] = await fleet.why(service, { environment }).catch(({ code }) => code);
   }

@@ -24,22 +24,10 @@ export function findOnlyPreview({ previews, outside_previews }: DependencyGraph,
   return outside_previews?.some(isService) ? undefined : previews?.find((each) => each.services.some(isService));
 }
 
-export function findPreview({ previews }: DependencyGraph, environment: string | undefined): Preview | undefined {
-  return previews?.find((each) => each.environment === environment);
-}
-
-/** Removes the previews from the graph, except for `kept`, whose own services replace those with the same names. */
-export function* omittingPreviews(whole: DependencyGraph, kept?: Preview): Sliced<DependencyGraph> {
+export function* omittingPreviews(whole: DependencyGraph): Sliced<DependencyGraph> {
   if (!whole.previews) return whole;
-  const nodes = new Map(
-    [...servicesOutsidePreviews(whole), ...(kept?.services ?? [])].map((node) => [node.name, node]),
-  );
-  const judged: readonly (ServiceNode | MissingService)[] = [
-    ...whole.services,
-    ...whole.missing,
-    ...(kept?.missing ?? []),
-  ];
+  const judged: readonly (ServiceNode | MissingService)[] = [...whole.services, ...whole.missing];
   const verdicts = new Map(judged.map(({ name, verdict }) => [name, verdict]));
-  const graph = yield* new GraphMaker().making([...nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  const graph = yield* new GraphMaker().making(servicesOutsidePreviews(whole));
   return { ...graph, missing: graph.missing.map((each) => ({ ...each, verdict: verdicts.get(each.name) })) };
 }

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { findingServiceStates } from '../../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
-import { graphIn } from '../../../../src/shared/model/environment-graph.ts';
 import { serves, verdictFor, withoutPreviews } from '../../../../src/shared/model/verdict.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { findingVerdict } from '../../../harness/verdicts.ts';
@@ -15,12 +14,12 @@ const verdictOf = (world: World, service: string, environment?: string) =>
 
 /** Returns all that can raise an alarm, and the graph. */
 function alarmsOf(world: World) {
-  const { overview, graph } = readsOf(world);
+  const { overview, graphIn } = readsOf(world);
   const { problems, service_notes, vanished_services, minimum_notes, drained_instances, silences, instances_lost } =
     overview;
   return {
     problems: problems.map(({ facts: _facts, ...problem }) => problem),
-    graphs: environments.map((environment) => graphIn(graph, environment)),
+    graphs: environments.map((environment) => graphIn(environment)),
     notes: [service_notes, vanished_services, minimum_notes].map((notes) => notes?.map(({ service }) => service)),
     others: { drained_instances, silences, instances_lost },
     series: inOneGo(findingServiceStates(world.records)).services.toSorted((a, b) =>
