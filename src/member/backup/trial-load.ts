@@ -17,7 +17,7 @@ export function loadOnTrial(file: string, signal: AbortSignal): Promise<Verdict 
   const freeBytes = Math.min(freemem(), process.availableMemory?.() ?? Number.POSITIVE_INFINITY);
   const isLimitUnknown = !process.availableMemory && process.constrainedMemory();
   if (isLimitUnknown || freeBytes < 1.5 * process.memoryUsage.rss()) return Promise.resolve(null);
-  return new Promise((resolve) => {
+  const verdict = new Promise<Verdict | null>((resolve) => {
     fork(fileURLToPath(new URL('./trial-load-main.js', import.meta.url)), [file], {
       execArgv: [`--max-old-space-size=${Math.floor(heapLimitBytes / 1024 ** 2)}`, '--single-threaded-gc'],
       // The child needs none of the member's settings, which include secrets.
@@ -29,4 +29,6 @@ export function loadOnTrial(file: string, signal: AbortSignal): Promise<Verdict 
       .on('error', () => resolve(null))
       .on('close', () => resolve(null));
   });
+  // `fork` throws some errors instead of emitting them, such as those for a lack of memory or of permission.
+  return verdict.catch(() => null);
 }
