@@ -91,3 +91,14 @@ test('a deletion that a new holder interrupts gets no refusal, because it has re
   expect((await member.registry.list({ datacenter: 'us' })).value.total).toBe(1);
   expect(deletion).toMatchObject({ reason: { code: 'outcome_unknown' } });
 });
+
+test('the drains of copies cause no extra backup, because their source decides them after a restore', async () => {
+  const { member, change } = await started(2);
+  await change({ put: ['us-0', 'us-1'].map((id) => ({ ...instance(id), draining: true })) });
+  const drains = async () =>
+    (await member.registry.list({ datacenter: 'us' })).value.instances.map((each) => each.draining);
+  expect(await drains()).toEqual([true, true]);
+  await change({ put: [instance('us-0')], remove: [{ name: 'billing', id: 'us-1' }] });
+  expect(await drains()).toEqual([undefined]);
+  expect(member.removals).toBe(0);
+});
