@@ -3,6 +3,7 @@ import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { Overview } from '../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
 import { servingOf } from '../../shared/model/verdict.ts';
+import { RegistryError } from '../../shared/replicated/errors.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
@@ -13,9 +14,9 @@ export interface ServicesStatus {
   /** It is `null` if the member does not respond. Its counts omit the members. */
   readonly overview: Overview | null;
   readonly sources: readonly SourceRecord[];
-  /** How old the data can be; 0 if the member is up to date, and infinite if it is too far behind to respond. */
+  /** How old the data can be; 0 if the member is up to date, and infinite if only another member can respond. */
   readonly ageMs: number;
-  /** Why the token may not read the overview, if it is a limited reader. */
+  /** Why the member has refused the overview: the token is a limited reader, or the member does not accept the query. */
   readonly refusal?: string;
 }
 
@@ -42,16 +43,14 @@ async function servicesAt({ member, options, status }: StatusView, environment?:
   }
   const stale = { ...options, consistency: 'stale' } as const;
   const [overview, sources, members] = await Promise.all([
-    member
-      .overview({ ...stale, environment })
-      .catch((error: Error) => (isBeyondReadLimit(error) ? error.message : null)),
+    member.overview({ ...stale, environment }).catch(refusalIn),
     member.sources.list(stale).catch(() => null),
     member
       .catalog({ services: [membersService] }, stale)
       .then(({ value }) => value.services[0])
       .catch(() => undefined),
   ]);
-  if (typeof overview === 'string') return { ...noServices, refusal: overview };
+  if (overview && 'refusal' in overview) return { ...noServices, ...overview };
   const ageMs = overview?.staleness_ms ?? 0;
   return {
     overview:
@@ -60,6 +59,13 @@ async function servicesAt({ member, options, status }: StatusView, environment?:
     sources: sources?.value ?? [],
     ageMs: ageMs > upToDateMs ? ageMs : 0,
   };
+}
+
+/** A status that omits the services in silence would look like one without a problem. */
+function refusalIn(error: Error): { readonly refusal: string; readonly ageMs: number } | null {
+  if (isBeyondReadLimit(error)) return { refusal: error.message, ageMs: 0 };
+  const isUnknownQuery = error instanceof RegistryError && error.code === 'invalid_parameter';
+  return isUnknownQuery ? { refusal: error.message, ageMs: Number.POSITIVE_INFINITY } : null;
 }
 
 /** The two reads can see different revisions, so no count may fall below 0. */
