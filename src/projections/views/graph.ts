@@ -25,11 +25,13 @@ export function* makingGraph(
   yield* catalog.tidying();
   const { revision } = now;
   const finder = new NodeFinder(records);
-  const names = around ? yield* finder.findingNamesAround(around) : [...catalog.names];
+  const names = around && (yield* finder.findingNamesAround(around));
+  // All nodes are taken in one step, so that the counts and the edges of all environments show one revision.
+  const listed = names?.flatMap((name) => catalog.service(name)?.node() ?? []) ?? catalog.nodes();
   const nodes: ServiceNode[] = [];
-  for (const name of names) {
+  for (const each of listed) {
     if (slice.isOver()) yield;
-    const node = yield* finder.findingNode(name);
+    const node = yield* finder.findingNode(each);
     if (node) nodes.push(node);
   }
   const graph = yield* maker.making(nodes);
@@ -53,15 +55,14 @@ class NodeFinder {
   }
 
   /** Returns `undefined` if the callers in the environment find no listed instance of the service. */
-  *findingNode(name: string): Sliced<ServiceNode | undefined> {
+  *findingNode(node: ServiceNode): Sliced<ServiceNode | undefined> {
     const { catalog, environment } = this.#records;
-    const listed = catalog.service(name);
-    if (!listed) return undefined;
-    const whole = yield* this.#verdicts.judgingOnce(name);
-    if (!environment) return { ...listed.node(), verdict: whole };
+    const whole = yield* this.#verdicts.judging(node.name);
+    if (!environment) return { ...node, verdict: whole };
     const verdict = selectVerdict(whole, environment);
     const covers = covering(verdict.state === 'stopped' ? environment : environmentOfVerdict(verdict));
-    return listedAmong(listed, covers) && { ...nodeAmong(listed, covers), verdict };
+    const listed = listedAmong(catalog.service(node.name), covers);
+    return listed && { ...nodeAmong(listed, covers), verdict };
   }
 
   *judgingMissing(name: string): Sliced<Verdict> {
