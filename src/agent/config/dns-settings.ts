@@ -31,6 +31,7 @@ export function dnsConfigOf(settings: Settings, warnings: Remark[]): DnsConfig {
     );
   return {
     onlyPassing: settings.flag('dns_config.only_passing'),
+    marksTruncation: settings.flag('dns_config.enable_truncate'),
     nodeTtl: nodeTtl ? parseTtl(ofNodes, nodeTtl, settings.placeOf(ofNodes)) : 0,
     serviceTtls: new Map(serviceTtls),
   };

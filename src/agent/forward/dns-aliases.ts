@@ -1,23 +1,31 @@
 import dnsPacket from 'dns-packet';
+import { type Query, readQuery } from '../../shared/listeners/dns-packets.ts';
+import { type Records, recordsOf } from './dns-records.ts';
+
+function packetFor(name: string, type: string): Buffer {
+  const questions = [{ type, name } as dnsPacket.Question];
+  return dnsPacket.encode({ type: 'query', flags: dnsPacket.RECURSION_DESIRED, questions });
+}
+
+/** Returns the query with which the agent follows an alias. */
+export function queryFor(host: string, type: string): Query | null {
+  return readQuery(packetFor(host, type), true);
+}
 
 /**
- * Adds the addresses of the host to a response that ends with a CNAME record, because the C library does not ask for them.
- * @param ask returns the response of a recursor to a query for the host, or `null` if there is none
+ * Adds the addresses of an outside host to a response that ends with its alias.
+ * @param ask returns the response of a recursor, or `null` if there is none
  */
-export async function withAliasResolved(
-  response: Buffer,
+export async function withOutsideAddresses(
+  records: Records,
+  host: string,
   type: 'A' | 'AAAA',
-  ask: (host: string, query: Buffer, isTcp: boolean) => Promise<Buffer | null>,
-): Promise<Buffer> {
-  const packet = dnsPacket.decode(response);
-  const { answers = [] } = packet;
-  const alias = answers.at(-1);
-  if (alias?.type !== 'CNAME') return response;
-  const questions = [{ type, name: alias.data }];
-  const query = dnsPacket.encode({ type: 'query', flags: dnsPacket.RECURSION_DESIRED, questions });
-  let found = await ask(alias.data, query, false);
-  if (found && found.readUInt16BE(2) & dnsPacket.TRUNCATED_RESPONSE) found = await ask(alias.data, query, true);
-  if (!found) return response;
-  const added = (dnsPacket.decode(found).answers ?? []).filter((each) => each.type === type || each.type === 'CNAME');
-  return dnsPacket.encode({ ...packet, answers: [...answers, ...added] });
+  ask: (query: Buffer, isTcp: boolean) => Promise<Buffer | null>,
+): Promise<Records> {
+  const query = packetFor(host, type);
+  let found = await ask(query, false);
+  if (found && found.readUInt16BE(2) & dnsPacket.TRUNCATED_RESPONSE) found = await ask(query, true);
+  if (!found) return records;
+  const added = ['CNAME', type].flatMap((wanted) => recordsOf(found).answers.filter((each) => each.type === wanted));
+  return { ...records, answers: [...records.answers, ...added] };
 }

@@ -1,7 +1,7 @@
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { maxQueryBytes } from '../../shared/listeners/dns-packets.ts';
+import { UdpPort } from '../../shared/listeners/udp-port.ts';
 import { framed, messagesIn } from './dns-messages.ts';
 import type { DnsResolver } from './dns-resolver.ts';
 import type { AgentLimits } from './limits.ts';
@@ -13,7 +13,7 @@ export class DnsFront {
   readonly #resolver: DnsResolver;
   readonly #limits: AgentLimits;
   readonly #servers: Server[] = [];
-  readonly #udp = new Set<UdpSocket>();
+  readonly #udp = new Set<UdpPort>();
   readonly #connections = new Set<Socket>();
   readonly #admits: (address: string) => boolean;
   #queries = 0;
@@ -31,18 +31,17 @@ export class DnsFront {
     this.#servers.push(tcp);
     await once(tcp.listen({ port: wanted, host, ipv6Only }), 'listening');
     const { port } = tcp.address() as AddressInfo;
-    const udp = createSocket({ type: isIPv6(host) ? 'udp6' : 'udp4', ipv6Only });
-    this.#udp.add(udp);
-    udp.on('message', async (packet, from) => {
-      if (!this.#admits(from.address)) return;
-      const response = await this.#resolve(packet, false);
-      if (response && from.port > 0 && this.#udp.has(udp)) udp.send(response, from.port, from.address);
+    // A client repeats a query whose connection is lost.
+    tcp.on('error', () => {});
+    const udp = new UdpPort({
+      ipv6Only,
+      receive: async (packet, sender, respond) => {
+        const response = this.#admits(sender) && (await this.#resolve(packet, false));
+        if (response) respond(response);
+      },
     });
-    const listening = once(udp, 'listening');
-    udp.bind(port, host);
-    await listening;
-    // A client repeats a query whose packet or connection is lost.
-    for (const each of [tcp, udp]) each.on('error', () => {});
+    this.#udp.add(udp);
+    await udp.listen(host, port);
     return port;
   }
 

@@ -10,8 +10,9 @@ import type { AgentConfig, DnsConfig } from '../config/agent-config.ts';
 import { parseObject } from '../json.ts';
 import { memoryLimits } from '../memory/answer-memory.ts';
 import { namesLeader, questionOf } from '../memory/questions.ts';
-import { withAliasResolved } from './dns-aliases.ts';
-import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from './dns-messages.ts';
+import { queryFor, withOutsideAddresses } from './dns-aliases.ts';
+import { hasAnswers, plainQueryOf, withName } from './dns-messages.ts';
+import { encodeRecords, type Records, recordsOf, renamed, rotated, unresolvedHostOf, withTtl } from './dns-records.ts';
 import { OutageError } from './failover.ts';
 import type { ForwarderOptions } from './forwarder.ts';
 import { type AgentLimits, agentLimits } from './limits.ts';
@@ -29,6 +30,8 @@ export interface DnsResolverOptions extends Omit<ForwarderOptions, 'nodeName' | 
 /** The members serve these domains. Another domain of the agent is translated into the first. */
 const memberDomains = ['consul', 'manifest'] as const;
 
+const isOwnZone = (zone: string): boolean => !memberDomains.some((each) => each === zone);
+
 /** Resolvers give up after 2 to 5 s, so a query leaves a slow member much sooner than an HTTP request does. */
 const attemptMs = 600;
 
@@ -37,6 +40,12 @@ const limitMs = { unknown: 4_000, remembered: 800, duringOutage: 300 };
 
 /** How long a query without a remembered answer waits for a member to return. */
 const patienceMs = 1_500;
+
+/** The agent fills a UDP response up to the size that the caller names, as Consul does. No packet can be larger than this. */
+const maxUdpBytes = 65_507;
+
+/** Limits the work for one query, however the aliases of services point to each other. */
+const maxFollowedAliases = 8;
 
 /** Answers DNS queries from the members, from memory, or from the recursors. */
 export class DnsResolver {
@@ -53,7 +62,7 @@ export class DnsResolver {
    * @returns `null` if the packet gets no response
    */
   async resolve(packet: Buffer, isTcp: boolean, isBusy: boolean): Promise<Buffer | null> {
-    const query = readQuery(packet, isTcp);
+    const query = readQuery(packet, isTcp, maxUdpBytes);
     if (!query) return null;
     const { recursors } = this.#options.settings();
     const response = query.refusal ?? (isBusy ? 'SERVFAIL' : await this.#orFailure(this.#ask(query, packet, isTcp)));
@@ -64,23 +73,26 @@ export class DnsResolver {
   }
 
   async #ask(query: Query, packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
-    const { recursors, domain } = this.#options.settings();
+    const { recursors, domain, dnsConfig } = this.#options.settings();
+    const encode = (records: Records) => encodeRecords(records, query, !isTcp && !dnsConfig?.marksTruncation);
     const zone = this.#zoneOf(query.labels.join('.'));
-    if (zone) return this.#askInZone(query, zone);
+    if (zone) {
+      const found = await this.#askInZone(query, zone);
+      return typeof found === 'string' ? found : encode(await this.#withAliasesFollowed(found, query));
+    }
     if (reversedAddress(query)) {
       const found = await this.#orFailure(this.#askMembers(query, plainQueryOf(query), 'reverse'));
-      if (typeof found !== 'string' && hasAnswers(found))
-        return fitted(withDomain(found, memberDomains[0], domain), query);
+      if (typeof found !== 'string' && found.answers.length > 0) return encode(this.#translated(found, domain));
       if (found === 'SERVFAIL' && recursors.length === 0) return found;
     }
     return this.#askRecursors(recursors, packet, isTcp);
   }
 
-  #orFailure(asking: Promise<Buffer | ResponseCode>): Promise<Buffer | ResponseCode> {
+  #orFailure<Result>(asking: Promise<Result>): Promise<Result | 'SERVFAIL'> {
     return asking.catch((error: unknown) => {
       // The pool has logged which members have failed.
       if (!(error instanceof OutageError)) this.#warn(errorText(error));
-      return 'SERVFAIL';
+      return 'SERVFAIL' as const;
     });
   }
 
@@ -92,26 +104,50 @@ export class DnsResolver {
   }
 
   /** The memory has the responses as the members gave them, so it stays valid when a domain or a TTL changes. */
-  async #askInZone(query: Query, zone: string): Promise<Buffer | ResponseCode> {
+  async #askInZone(query: Query, zone: string): Promise<Records | ResponseCode> {
     const { dnsConfig } = this.#options.settings();
-    const isTranslated = !memberDomains.some((each) => each === zone);
-    const plain = isTranslated ? withDomain(plainQueryOf(query), zone, memberDomains[0]) : plainQueryOf(query);
-    const found = await this.#askMembers(query, plain, dnsConfig?.onlyPassing ? 'passing' : 'usual');
+    const isOwn = isOwnZone(zone);
+    const plain = plainQueryOf(query);
+    const asked = isOwn ? withName(plain, (name) => name.slice(0, -zone.length) + memberDomains[0]) : plain;
+    const found = await this.#askMembers(query, asked, dnsConfig?.onlyPassing ? 'passing' : 'usual');
     if (typeof found === 'string') return found;
     const ttl = dnsConfig ? ttlOfName(query.labels.slice(0, -zone.split('.').length), dnsConfig) : 0;
-    return this.#complete(withTtl(isTranslated ? withDomain(found, memberDomains[0], zone) : found, ttl), query);
+    return withTtl(isOwn ? this.#translated(found, zone) : found, ttl);
   }
 
-  /** Turns a member's response into the response to this query. The addresses from recursors are never remembered. */
-  async #complete(response: Buffer, query: Query): Promise<Buffer> {
-    const [{ recursors }, { type }] = [this.#options.settings(), query];
-    if (recursors.length === 0 || (type !== 'A' && type !== 'AAAA')) return fitted(response, query);
-    const resolved = await withAliasResolved(response, type, async (host, packet, isTcp) => {
-      // The members have followed the aliases in their zones, and a recursor could send such a name back here.
-      const found = this.#zoneOf(host.toLowerCase()) ? null : await this.#askRecursors(recursors, packet, isTcp);
+  /** Moves the names of a member's response into a zone of the agent. */
+  #translated(records: Records, zone: string): Records {
+    const [from] = memberDomains;
+    return renamed(records, (name) => (this.#zoneOf(name) === from ? name.slice(0, -from.length) + zone : name));
+  }
+
+  /**
+   * The members follow only the aliases in their zones. The agent follows those in its own zones, and asks the recursors for
+   * outside hosts, whose addresses it never remembers.
+   */
+  async #withAliasesFollowed(first: Records, { type, labels }: Query): Promise<Records> {
+    if (type === 'CNAME' || type === 'ANY') return first;
+    const followed = [labels.join('.')];
+    for (let records = first; ; ) {
+      const host = unresolvedHostOf(records)?.toLowerCase();
+      if (host === undefined || followed.includes(host) || followed.length > maxFollowedAliases) return records;
+      const zone = this.#zoneOf(host);
+      if (zone === undefined) return this.#withOutsideAddresses(records, host, type);
+      const query = isOwnZone(zone) && queryFor(host, type);
+      if (!query) return records;
+      followed.push(host);
+      const rest = await this.#askInZone(query, zone);
+      if (typeof rest === 'string') return { ...records, code: rest };
+      records = { ...rest, answers: [...records.answers, ...rest.answers] };
+    }
+  }
+
+  async #withOutsideAddresses(records: Records, host: string, type: string): Promise<Records> {
+    if (type !== 'A' && type !== 'AAAA') return records;
+    return withOutsideAddresses(records, host, type, async (packet, isTcp) => {
+      const found = await this.#askRecursors(this.#options.settings().recursors, packet, isTcp);
       return typeof found === 'string' ? null : found;
     });
-    return fitted(resolved, query);
   }
 
   async #askRecursors(recursors: readonly Endpoint[], packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
@@ -129,7 +165,7 @@ export class DnsResolver {
     query: Query,
     plain: Buffer,
     kind: 'usual' | 'passing' | 'reverse',
-  ): Promise<Buffer | ResponseCode> {
+  ): Promise<Records | ResponseCode> {
     const { failover, memory, pool, facilities, defaultToken, settings } = this.#options;
     const target = `${dnsQueryPath}?dns=${plain.toString('base64url')}${kind === 'passing' ? '&passing=true' : ''}`;
     const question = query.labels.some(namesLeader) ? null : questionOf(target, undefined);
@@ -162,11 +198,11 @@ export class DnsResolver {
     } catch (error) {
       const recalled = error instanceof OutageError && question && memory.recallInOutage(question);
       if (!recalled) throw error;
-      return rotated(recalled.body, query.type, facilities.random());
+      return rotated(recordsOf(recalled.body), facilities.random());
     } finally {
       ending.release();
     }
-    if (reply.status === 200) return reply.body;
+    if (reply.status === 200) return recordsOf(reply.body);
     const isGateway = reply.status === 404;
     this.#warn(
       isGateway ? 'The member is a gateway, which answers no DNS queries.' : String(parseObject(reply.body).message),

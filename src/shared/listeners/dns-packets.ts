@@ -52,8 +52,11 @@ const optRecords = [0, dnsPacket.DNSSEC_OK].map((flags) =>
   encodeRecord({ type: 'OPT', name: '.', udpPayloadSize: maxUdpBytes, flags } as Answer),
 );
 
-/** @returns `null` if the packet gets no response. Otherwise two servers could answer each other's responses for ever */
-export function readQuery(packet: Buffer, isTcp: boolean): Query | null {
+/**
+ * @param udpLimit limits the size that a client can ask for
+ * @returns `null` if the packet gets no response. Otherwise two servers could answer each other's responses for ever
+ */
+export function readQuery(packet: Buffer, isTcp: boolean, udpLimit = maxUdpBytes): Query | null {
   if (packet.length < headerBytes || (packet.readUInt8(2) & 0x80) !== 0) return null;
   const refused = (refusal: ResponseCode): Query => {
     const head = packet.subarray(0, headerBytes);
@@ -66,7 +69,7 @@ export function readQuery(packet: Buffer, isTcp: boolean): Query | null {
   const [question] = decoded?.questions ?? [];
   if (!name || !question || opts.length > 1) return refused('FORMERR');
   const [opt] = opts;
-  const udpBytes = Math.min(maxUdpBytes, Math.max(plainUdpBytes, opt?.udpPayloadSize ?? 0));
+  const udpBytes = Math.min(udpLimit, Math.max(plainUdpBytes, opt?.udpPayloadSize ?? 0));
   const isServed = ['IN', 'ANY'].includes(question.class ?? '') && !['AXFR', 'IXFR'].includes(question.type);
   return {
     head: packet.subarray(0, name.end + 4),

@@ -35,6 +35,8 @@ it('accepts the defaults that configuration tools write for a client', async () 
       ui: true,
       translate_wan_addrs: false,
       advertise_addr_wan: '10.0.0.7',
+      default_intention_policy: 'deny',
+      disable_kv_key_validation: true,
       raft_protocol: 3,
       retry_max: 0,
       log_rotate_bytes: 0,
@@ -48,6 +50,11 @@ it('accepts the defaults that configuration tools write for a client', async () 
     },
   });
   expect(config).toMatchObject({ notSupported: [], warnings: [], tokens: {} });
+});
+
+it('reports a second address of the node as not supported', async () => {
+  const { notSupported } = await configOf({ 'a.json': { advertise_addr_wan: '203.0.113.7' } });
+  expect(notSupported).toMatchObject([{ text: expect.stringMatching(/^advertise_addr_wan has no effect/) }]);
 });
 
 it('names everything that would not work, and registers no service without its check', async () => {

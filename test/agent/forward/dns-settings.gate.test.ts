@@ -5,7 +5,7 @@ import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
 import { call } from '../../harness/rest.ts';
-import { decode, queryOf, startMember } from '../../server/api/dns/dns-member.ts';
+import { decode, edns, queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { startWithRegions } from '../../server/api/dns/region-member.ts';
 import { configOf } from '../config/directories.ts';
 import { askDns, scriptedMember, startForwarder } from './bench.ts';
@@ -135,6 +135,31 @@ test('the dry run names each setting of dns_config that has no effect, and succe
   expect(named?.sort()).toEqual(['allow_stale', 'colour', 'recursor_timeout', 'soa', 'udp_answer_limit']);
   expect(worksCompletely(config)).toBe(true);
   expect(config.notNeeded).toEqual(['dns_config.use_cache']);
+});
+
+test('only enable_truncate sends the caller of a large service to TCP', async () => {
+  for (let at = 1; at <= 40; at++) await member.register('large', `l${at}`, `10.0.1.${at}:80`);
+  const ask = async (text: string, more = {}) => {
+    const { flag_tc, answers } = await askDns(
+      (await agentWith(text)).dnsPort,
+      queryOf('large.service.consul', 'A', more),
+    );
+    return [flag_tc, answers?.length];
+  };
+  // The header and the question take 38 of 512 bytes, and each record takes 16.
+  expect(await ask('')).toEqual([false, 29]);
+  expect(await ask('dns_config { enable_truncate = true }')).toEqual([true, 29]);
+  expect(await ask('dns_config { enable_truncate = true }', { additionals: [edns()] })).toEqual([false, 40]);
+});
+
+test.each(['corp.test', 'alt.consul'])('follows aliases in the domain %s, but not in a circle', async (domain) => {
+  const nameOf = (name: string) => `${name}-${domain.length}.service.${domain}`;
+  const hosts = { first: nameOf('second'), second: `db.service.${domain}`, ping: nameOf('pong'), pong: nameOf('ping') };
+  for (const [name, host] of Object.entries(hosts))
+    await member.register(`${name}-${domain.length}`, 'one', `${host}:80`);
+  const { find } = await agentWith(`alt_domain = "${domain}"`);
+  expect(await find(nameOf('first'))).toBe(`0 10.0.0.9, 0 ${hosts.second}, 0 ${hosts.first}`);
+  expect(await find(nameOf('ping'))).toBe(`0 ${hosts.pong}, 0 ${hosts.ping}`);
 });
 
 test('a TTL without a unit is refused', async () => {

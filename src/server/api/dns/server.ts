@@ -1,6 +1,5 @@
-import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, isIPv6, type Server, Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, Socket } from 'node:net';
 import { andThen } from '../../../shared/base/eventually.ts';
 import { inNetworks } from '../../../shared/base/networks.ts';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
@@ -11,6 +10,7 @@ import {
   readQuery,
   responseCodes,
 } from '../../../shared/listeners/dns-packets.ts';
+import { UdpPort } from '../../../shared/listeners/udp-port.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { Call } from '../call.ts';
@@ -45,7 +45,12 @@ export class DnsServer {
   readonly #isAllowed: (address: string) => boolean;
   readonly #tcp: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void this.#serveTcp(socket));
   readonly #connections = new Set<Socket>();
-  #udp: UdpSocket | null = null;
+  readonly #udp = new UdpPort({
+    recvBufferSize: receiveBufferBytes,
+    receive: (packet, sender, respond) =>
+      this.#serve(packet, this.#unconnected, sender, (response) => response && respond(response)),
+    onError: (err) => this.#pipeline.services.logger.debug({ err }, 'a DNS packet was lost'),
+  });
   /** The pipeline needs a socket for each call. This one stands in for all UDP queries. */
   readonly #unconnected = new Socket();
 
@@ -64,23 +69,7 @@ export class DnsServer {
   async listen(host: string, wanted: number): Promise<number> {
     await once(this.#tcp.listen(wanted, host), 'listening');
     const { address, port } = this.#tcp.address() as AddressInfo;
-    const family = isIPv6(address) ? 6 : 4;
-    // Without `lookup`, Node.js would resolve the address of each client, which delays the response by a tick.
-    const udp = createSocket({
-      type: `udp${family}`,
-      recvBufferSize: receiveBufferBytes,
-      lookup: (to, _, found) => found(null, to, family),
-    });
-    this.#udp = udp;
-    udp.on('message', (packet, from) =>
-      this.#serve(packet, this.#unconnected, from.address, (response) => {
-        if (response && from.port > 0 && this.#udp) udp.send(response, from.port, from.address);
-      }),
-    );
-    const listening = once(udp, 'listening');
-    udp.bind(port, address);
-    await listening;
-    udp.on('error', (error) => this.#pipeline.services.logger.debug({ err: error }, 'a DNS packet was lost'));
+    await this.#udp.listen(address, port);
     return port;
   }
 
@@ -156,8 +145,7 @@ export class DnsServer {
 
   async close(): Promise<void> {
     this.#pipeline.close();
-    this.#udp?.close();
-    this.#udp = null;
+    this.#udp.close();
     for (const socket of this.#connections) socket.destroy();
     await new Promise((closed) => this.#tcp.close(closed));
   }
