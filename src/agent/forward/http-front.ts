@@ -8,6 +8,7 @@ import { agentNamePrefix, remoteCallerMark } from '../../shared/listeners/agent-
 import { HostCheck } from '../../shared/listeners/host-check.ts';
 import { isLocalRequest } from '../../shared/listeners/local-request.ts';
 import { closeConnectionAfter, trustIntermediates } from '../../shared/listeners/node-internals.ts';
+import { servePlainClients } from '../../shared/listeners/plain-clients.ts';
 import {
   headTooLongMessage,
   isHeadTooLong,
@@ -86,6 +87,7 @@ export class HttpFront {
     server.on('connection', (socket) => {
       if (admits && !admits(socket.remoteAddress ?? '')) socket.destroy();
     });
+    servePlainClients(server, tls ? 'secureConnection' : 'connection');
     server.maxConnections = limits.connections;
     hosts.watch(server);
     this.#servers.push(server);

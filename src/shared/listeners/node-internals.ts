@@ -12,7 +12,10 @@ export type Emit = (event: string | symbol, ...values: unknown[]) => boolean;
 
 interface HttpSocket extends Socket {
   readonly _paused?: boolean;
-  readonly parser?: { onIncoming: (request: { upgrade: boolean }) => number } | null;
+  readonly parser?: {
+    onIncoming: (request: { upgrade: boolean }) => number;
+    readonly incoming?: { readonly complete: boolean } | null;
+  } | null;
 }
 
 /** This result of `onIncoming` makes the parser ignore the rest of its packet, as before a protocol upgrade. */
@@ -40,6 +43,11 @@ export function parseFromDataEvents(socket: Socket): void {
  */
 export function isPausedByHttpServer(socket: HttpSocket): boolean {
   return socket._paused === true;
+}
+
+/** Whether the next byte of a socket's input belongs to the head of a request. */
+export function isBetweenBodies({ parser }: HttpSocket): boolean {
+  return parser?.incoming === null || parser?.incoming?.complete === true;
 }
 
 /** Makes Node send `Connection: close` with this response, and close the connection after it. */

@@ -6,6 +6,7 @@ import { type Check, type CheckResult, maxOutputBytes } from '../replicated/chec
 import { endpointOf } from '../replicated/endpoints.ts';
 import { type Attempt, ProbeEnd } from './attempt.ts';
 import { type HttpRequest, hasSecretHeaders, type Redirect, withoutSecrets, withRedirect } from './redirects.ts';
+import { withTidyHeads } from './response-heads.ts';
 
 const maxRedirects = 10;
 
@@ -85,7 +86,8 @@ function send(url: URL, { method = 'GET', headers, body }: HttpRequest, attempt:
       method,
       path: url.pathname + url.search,
       headers: { host: url.host, 'user-agent': `chora-manifest/${version}`, accept: '*/*', ...headers, ...length },
-      createConnection: () => attempt.connect(url.protocol === 'https:', 'http/1.1', endpointOfUrl(url)),
+      createConnection: () =>
+        withTidyHeads(attempt.connect(url.protocol === 'https:', 'http/1.1', endpointOfUrl(url)), maxHeaderBytes),
       maxHeaderSize: maxHeaderBytes,
       // Shell scripts end their lines with a bare line feed. Lenient parsing is safe here: a connection has one request,
       // and nothing is forwarded.

@@ -16,21 +16,35 @@ const targetErrors: Readonly<Record<string, string>> = {
   ECONNRESET: 'The target closed the connection',
   EHOSTUNREACH: silenceOutputs.host_unreachable,
   ENETUNREACH: silenceOutputs.network_unreachable,
-  EPROTO: 'The target does not speak TLS',
-  ERR_SSL_WRONG_VERSION_NUMBER: 'The target does not speak TLS',
   HPE_HEADER_OVERFLOW: `The headers of the response are larger than ${maxHeaderBytes / 1024} KiB`,
 };
 
 /**
- * Turns the error of a connection into a result. The output depends only on the error's code. Its message can contain text of
- * the target, or a local port that differs each time and would cause a write at each probe.
+ * Turns the error of a connection into a result. The output depends only on the error's code and on OpenSSL's reason. The rest of
+ * its message can contain text of the target, or a local port that differs each time and would cause a write at each probe.
  */
 export function resultOfError(error: unknown): ProbeResult {
   // A name with several addresses has one error for each address.
-  const { code = 'an error' } = (error instanceof AggregateError ? error.errors[0] : error) as NodeJS.ErrnoException;
+  const { code = 'an error', message } = (
+    error instanceof AggregateError ? error.errors[0] : error
+  ) as NodeJS.ErrnoException;
   const ofMember = memberErrors[code];
   if (ofMember) return { status: 'unknown', output: ofMember, isMemberFailure: true };
-  return { status: 'critical', output: asOutput(targetErrors[code] ?? describe(String(code))) };
+  const [, tlsReason] = /SSL routines:\w*:([\w /.-]+):/.exec(message ?? '') ?? [];
+  const output = tlsReason ? describeHandshake(tlsReason) : (targetErrors[code] ?? describe(String(code)));
+  return { status: 'critical', output: asOutput(output) };
+}
+
+/** An alert is a refusal by the target. The other reasons are findings of the probe. */
+function describeHandshake(reason: string): string {
+  if (/wrong version number|packet length too long|unknown protocol/.test(reason))
+    return 'The target does not speak TLS';
+  const [, alert] = / alert (.+)/.exec(reason) ?? [];
+  if (!alert) return `The TLS handshake failed: ${reason}`;
+  if (/certificate|unknown ca/.test(alert))
+    return 'The target demands a client certificate, which checks do not present';
+  const hint = alert === 'handshake failure' ? '. It may demand a client certificate, which checks do not present' : '';
+  return `The target refused the TLS handshake: ${alert}${hint}`;
 }
 
 function describe(code: string): string {

@@ -312,6 +312,25 @@ describe('an HTTP check', () => {
     expect(await probe('http', url, { tls_skip_verify: true })).toBe('passing: HTTP 200');
   });
 
+  test.each([
+    'HTTP/1.1 200 OK\r\nCache-Control : no-store\r\n\r\n',
+    'HTTP/1.1 200 OK\r\nServed By: a\r\n\tb\r\nContent-Length: 2\r\nContent-Length: 2\r\n\r\nok',
+    'HTTP/1.1 103 Early Hints\r\nA : b\r\n\r\nHTTP/1.0  200 OK\nA : b\n\n',
+  ])('takes only the status from %j', async (response) => {
+    const address = await listen(createTcpServer((socket) => socket.once('data', () => socket.end(response))));
+    expect(await probe('http', `http://${address}`)).toBe('passing: HTTP 200');
+  });
+
+  test.each(['TLSv1.2', 'TLSv1.3'] as const)('names a missing client certificate with %s', async (maxVersion) => {
+    const certificate = issueClientPortCertificate('a-secret-of-a-cluster-that-only-tests-know', ['localhost']);
+    const server = createSecureServer({ ...certificate, requestCert: true, maxVersion }, (_, response) =>
+      response.end(),
+    );
+    expect(await probe('http', `https://${await listen(server)}`, { tls_skip_verify: true })).toMatch(
+      /^critical: The target .*demands? a client certificate/,
+    );
+  });
+
   test('names a target that speaks another protocol', async () => {
     const address = await listen(createTcpServer((socket) => socket.write('+OK secret\r\n')));
     expect(await probe('http', `http://${address}`)).toBe('critical: The response is not HTTP/1.1');

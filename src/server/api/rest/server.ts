@@ -10,6 +10,7 @@ import fastify, {
 import { asSparse } from '../../../shared/base/sparse-objects.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import type { HostCheck } from '../../../shared/listeners/host-check.ts';
+import { servePlainClients } from '../../../shared/listeners/plain-clients.ts';
 import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
@@ -117,6 +118,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
   const { hosts } = pipeline.services.access;
   const app = createServer(pipeline);
   const { server } = app;
+  servePlainClients(server);
   parseInTurns(server, pipeline.budget.held);
   if (options.hasFastPath ?? true) addFastPath(server, { table, pipeline, compression });
   pipeline.watch(server);
@@ -280,7 +282,7 @@ function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
     const [path = ''] = request.url.split('?', 1);
     const allowed = routes.allowed(path);
     if (allowed.length === 0) {
-      // Tools request paths such as /health and /metrics by default, so the error points to the path below /v1.
+      // Tools request paths such as /health by default, so the error points to the path below /v1.
       const isUnversioned = routes.allowed(`/v1${path}`).length > 0;
       throw noSuchPath(path, isUnversioned ? `No such path. Use /v1${path.slice(0, 100)}.` : undefined);
     }

@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { andThen, type Eventually } from '../../../../shared/base/eventually.ts';
 import { returnBuffer } from '../../../../shared/base/runtime/response-buffers.ts';
 import { processScheduler } from '../../../../shared/base/runtime/scheduler.ts';
+import { delayEnd, presentMs } from '../../../../shared/listeners/plain-clients.ts';
 import { longBytes } from '../../admission/budget.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held } from '../../admission/held-memory.ts';
@@ -126,7 +127,14 @@ class FastConnection {
     this.client = clientOf(socket.remoteAddress);
     path.connections.add(this);
     for (const [event, listener] of this.#listeners) socket.on(event, listener);
+    delayEnd(socket, () => this.#dueUntilMs());
     socket.setTimeout(path.server.headersTimeout);
+  }
+
+  #dueUntilMs(): number {
+    if (this.#isQueued) return Number.POSITIVE_INFINITY;
+    const arrivedMs = this.#current?.request.call.arrival.arrivedMs;
+    return arrivedMs === undefined ? 0 : arrivedMs + presentMs.usual;
   }
 
   get isIdle(): boolean {
