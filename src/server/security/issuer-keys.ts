@@ -11,7 +11,7 @@ import { readSavedFile } from '../config/saved-file.ts';
 import { writeSecretFile } from '../config/secret-writing.ts';
 import { isSafeUrl, isUrl } from '../config/security/jwt-issuers.ts';
 import type { KeySource } from '../config/security/key-sources.ts';
-import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
+import { fetchFromIssuer, isOutage } from '../sign-in/issuer-fetch.ts';
 import { parseJsonMap, parseSigningKeys } from './key-set.ts';
 
 const refreshEveryMs = 60_000;
@@ -181,7 +181,7 @@ export class IssuerKeys {
     });
     const text = await readText(response, signal);
     if (response.ok) return text;
-    const Failure = response.status >= 500 ? Unreachable : [401, 403].includes(response.status) ? Denied : Error;
+    const Failure = isOutage(response) ? Unreachable : [401, 403].includes(response.status) ? Denied : Error;
     throw new Failure(`${url} responded with status ${response.status}.`);
   }
 }

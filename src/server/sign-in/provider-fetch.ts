@@ -2,7 +2,7 @@ import { partsOf } from '../../client/rest/requests.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { isSafeUrl } from '../config/security/jwt-issuers.ts';
-import { fetchFromIssuer } from './issuer-fetch.ts';
+import { fetchFromIssuer, isOutage } from './issuer-fetch.ts';
 
 /** A step of the sign-in makes at most four requests, and the web UI waits 25 s for it. */
 const timeoutMs = 5_000;
@@ -37,7 +37,7 @@ export async function fetchFromProvider(
       if (bytes > maxResponseBytes) throw new Error(`the response has more than ${maxResponseBytes} bytes`);
       parts.push(part);
     }
-    if (response.status >= 500) throw new Error(`status ${response.status}`);
+    if (isOutage(response)) throw new Error(`status ${response.status}`);
     return new Response(bytes > 0 ? Buffer.concat(parts) : null, response);
   } catch (error) {
     const reason = errorText((error as Error).cause ?? error);

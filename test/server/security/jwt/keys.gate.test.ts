@@ -71,13 +71,13 @@ test.each([
   expect(trusted.state()).toMatchObject({ hasKeys: false, isDown: false });
 });
 
-test('the state follows an outage of the issuer', async () => {
+test.each([503, 429])('the state follows an outage of the issuer with the status %i', async (status) => {
   let response: object | number = keySet;
   const trusted = trusting([{ ...rule, issuer: 'i', keys: await served(() => response) }]);
   const { isIssuerDown } = await trusted.identify(key.sign({ iss: 'i' }));
-  response = 503;
+  response = status;
   await expect.poll(() => isIssuerDown?.(), { timeout: 10_000 }).toBe(true);
-  expect(trusted.state()).toMatchObject({ hasKeys: true, isDown: true, problem: expect.stringContaining('503') });
+  expect(trusted.state()).toMatchObject({ hasKeys: true, isDown: true, problem: expect.stringContaining(`${status}`) });
   response = keySet;
   await expect.poll(() => isIssuerDown?.(), { timeout: 10_000 }).toBe(false);
   expect(trusted.state()).toMatchObject({ hasKeys: true, problem: null });
