@@ -193,6 +193,9 @@ export class HostAgent {
       const own = await (isMetrics ? serveMetrics(this.#services, asked) : this.#services.handle(asked));
       if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };
     }
+    // Scripts and checks wait for the root, as with Consul. A browser goes on to the web UI.
+    if (kind.path === '/' && kind.isRead && !headers.accept?.toString().includes('text/html'))
+      return { status: 200, headers: textHeaders, body: Buffer.from('Consul Agent') };
     const unready = kind.path === '/readyz' && (await this.#services.unreadiness());
     if (unready) return { status: unready.status, headers: unready.headers ?? {}, body: Buffer.from(unready.body) };
     return kind.createsSession ? this.#createSession(request) : this.#forwarding.http.forward(request);

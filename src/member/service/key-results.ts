@@ -47,6 +47,7 @@ export function toTransactionResult(
 /** The texts contain the phrases of Consul, such as "index is stale", because clients search for them. */
 function textOf(step: KeyOperation, cause: StepFailure['cause']): string {
   const { verb, key } = step;
+  if ((step.verb === 'lock' || step.verb === 'unlock') && step.session === '') return 'missing session';
   const session = JSON.stringify('session' in step ? step.session : '');
   const name = JSON.stringify(key);
   switch (cause) {

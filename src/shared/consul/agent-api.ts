@@ -7,7 +7,7 @@ import { RegistryError } from '../replicated/errors.ts';
 export const consulVersion = '1.7.3';
 
 /** The versions of the gossip protocol, which Consul shows for each machine. */
-export const gossipProtocols = {
+const gossipProtocols = {
   ProtocolMin: 1,
   ProtocolMax: 5,
   ProtocolCur: 2,
@@ -15,6 +15,23 @@ export const gossipProtocols = {
   DelegateMax: 5,
   DelegateCur: 4,
 } as const;
+
+/** A member of the cluster counts as a server, and the node of a host agent as a client. */
+export type Machine = { readonly name: string; readonly address: string; readonly isAlive: boolean } & (
+  | { readonly role: 'consul'; readonly port: number }
+  | { readonly role: 'node' }
+);
+
+/** Describes a machine for `agent/members` and `agent/self`. A program finds itself in the list by comparing the two. */
+export function gossipMemberOf(machine: Machine, dc: string): object {
+  const { name, address, role, isAlive } = machine;
+  const Tags = { build: `${consulVersion}:`, dc, role, segment: '', vsn: '2', vsn_max: '3', vsn_min: '2' };
+  // A node has no gossip port.
+  const own =
+    role === 'node' ? { Port: 0, Tags: { ...Tags, id: nodeIdOf(name.toLowerCase()) } } : { Port: machine.port, Tags };
+  // The gossip protocol has the status 1 for alive, and 4 for failed.
+  return { Name: name, Addr: address, ...own, Status: isAlive ? 1 : 4, ...gossipProtocols };
+}
 
 /** Manifest computes no network coordinates. This is the coordinate of a Consul agent that has measured nothing yet. */
 export const initialCoordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1.5, Adjustment: 0, Height: 0.00001 } as const;

@@ -1,4 +1,5 @@
 import { maxNodeMetaBytes } from '../model/nodes/node-records.ts';
+import type { NodeDetails } from '../replicated/consul/compat.ts';
 import { agentCheckId } from '../replicated/nodes/nodes.ts';
 import { hasSecret } from '../replicated/secrets.ts';
 import {
@@ -61,6 +62,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
     name: fields.text('Node'),
     address: lineIn(fields, 'Address'),
     meta: parseNodeMeta(fields),
+    details: parseNodeDetails(fields),
     checks: all.filter(({ serviceId }) => serviceId === '').map(asNodeCheck),
   };
   const onlyAddsChecks = node.address === '' && all.length > 0 && !fields.has('Service');
@@ -139,6 +141,18 @@ function asNodeCheck({ definition }: CatalogCheck): CheckDefinition {
     );
   if (check.id === agentCheckId) throw invalid(`Invalid check: "${agentCheckId}" is reserved. Choose another CheckID.`);
   return { ...definition, check, ofNode: true };
+}
+
+function parseNodeDetails(fields: Fields): NodeDetails | undefined {
+  const [ID, TaggedAddresses] = [fields.text('ID'), fields.textMap('TaggedAddresses')];
+  if (!/^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})?$/i.test(ID)) throw invalid('Bad node ID. Use a UUID, or omit ID.');
+  const texts = Object.entries(TaggedAddresses).flat();
+  if (Buffer.byteLength(JSON.stringify(TaggedAddresses)) > maxNodeMetaBytes)
+    throw invalid(`Invalid TaggedAddresses. They can have at most ${maxNodeMetaBytes} bytes as JSON.`);
+  if (texts.some((text) => hasSecret(text) || !/^[!-~]*$/.test(text)))
+    throw invalid('Invalid TaggedAddresses. Use only hosts, without a password, a token or white space.');
+  if (ID === '' && texts.length === 0) return undefined;
+  return { ...(ID && { ID }), ...(texts.length > 0 && { TaggedAddresses }) };
 }
 
 function parseNodeMeta(fields: Fields): ExternalNode['meta'] {

@@ -5,7 +5,7 @@
 
 import { nativeName } from '../model/consul/native-names.ts';
 import { maxChecks } from '../replicated/checks/checks.ts';
-import { nodeOf, type ShownNode } from '../replicated/consul/compat.ts';
+import { type NodeDetails, nodeDetailsOf, nodeOf, type ShownNode } from '../replicated/consul/compat.ts';
 import type { Instance } from '../replicated/machine.ts';
 import { agentService, standsForNodes } from '../replicated/nodes/nodes.ts';
 import { sortedJson } from '../replicated/validation/json-values.ts';
@@ -17,6 +17,7 @@ import { toDefinition } from './mapping.ts';
 export interface ExternalNode extends ShownNode {
   readonly meta: Readonly<Record<string, string>>;
   readonly checks: readonly CheckDefinition[];
+  readonly details?: NodeDetails | undefined;
 }
 
 /**
@@ -30,7 +31,7 @@ export function externalNodeOf({ registration, checks: states }: Instance): Exte
     const status = states?.[at]?.status ?? 'unknown';
     return each.ofNode ? { ...each, status: status === 'unknown' ? each.status : status } : [];
   });
-  return { ...nodeOf(service), meta: service.external.meta, checks };
+  return { ...nodeOf(service), meta: service.external.meta, checks, details: nodeDetailsOf(service) };
 }
 
 /** The statuses of the checks do not count. */
@@ -56,12 +57,12 @@ export function atNode(service: ConsulDefinition, node: ExternalNode): ConsulDef
     throw invalid(`Invalid check: ${owners} both use ${JSON.stringify(shared.check.id)}. Choose another CheckID.`);
   if (own.length + node.checks.length > maxChecks)
     throw invalid(`Invalid check: ${owners} can have at most ${maxChecks} checks together. Remove some.`);
-  const { others, external, checks } = copyOf(node);
+  const { external, checks } = copyOf(node);
   const hasNodeAddress = followsNode(service);
   return {
     ...service,
     address: hasNodeAddress ? node.address : service.address,
-    others: { ...service.others, ...others },
+    others: othersAt(node, service.others),
     external: { ...external, ...(hasNodeAddress && { hasNodeAddress }) },
     checks: [...own, ...checks],
   };
@@ -75,6 +76,14 @@ function followsNode(service: ConsulDefinition): boolean {
 
 type NodeCopy = Pick<ConsulDefinition, 'others' | 'checks'> & { readonly external: Pick<ExternalNode, 'meta'> };
 
-function copyOf({ name, address, meta, checks }: ExternalNode): NodeCopy {
-  return { others: { Node: { name, address } }, external: { meta }, checks };
+/** Replaces what the further fields of a service say about its node. */
+export function othersAt(
+  { name, address, details }: ExternalNode,
+  { NodeDetails: _old, ...others }: ConsulDefinition['others'],
+): ConsulDefinition['others'] {
+  return { ...others, Node: { name, address }, ...(details && { NodeDetails: details }) };
+}
+
+function copyOf(node: ExternalNode): NodeCopy {
+  return { others: othersAt(node, {}), external: { meta: node.meta }, checks: node.checks };
 }

@@ -74,7 +74,13 @@ export class Fields {
     const read = (value: unknown) =>
       isText(value) ? secondsOf((value || '0').replace(/^[+-]/, '')) : Number(value) / 1e9;
     const isValid = (value: unknown) => (isText(value) || typeof value === 'number') && read(value) !== null;
-    const value = this.#get<unknown>(name, 0, 'a duration such as "10s" or "1m30s"', isValid);
+    // Clients recognize this error by Go's words.
+    const value = this.#get<unknown>(
+      name,
+      0,
+      'a duration such as "10s" or "1m30s", but has an invalid duration',
+      isValid,
+    );
     return String(value).startsWith('-') ? 0 : (read(value) ?? 0);
   }
 

@@ -70,7 +70,8 @@ export function parseTerms(
   const seconds = secondsOf(ttl || '0');
   if (seconds === null || (seconds !== 0 && (seconds < minTtlSeconds || seconds > maxTtlSeconds))) {
     // Patroni recognises the first three words, and then tries a longer TTL.
-    throw invalid(`Invalid Session TTL ${JSON.stringify(ttl.slice(0, 40))}. Use a duration from 10s to 24h.`);
+    const cause = seconds === null ? ': invalid duration' : '';
+    throw invalid(`Invalid Session TTL ${JSON.stringify(ttl.slice(0, 40))}${cause}. Use a duration from 10s to 24h.`);
   }
   if (checkIds.length > maxChecksPerSession) {
     throw invalid(`A session can have at most ${maxChecksPerSession} checks. Name only those that should end it.`);

@@ -114,7 +114,6 @@ function wrongPaths(): BadRequest[] {
   return [
     { ...none, title: 'an unknown path', path: '/v1/nothing' },
     { ...none, title: 'an unknown path with a body that is no JSON', method: 'POST', path: '/nothing', body: '{{{' },
-    { ...none, title: 'the root', path: '/' },
     { ...none, title: 'an unknown version', path: '/v2/services' },
     { ...none, title: 'a path that is too long by a part', path: `${instance}/heartbeat/now` },
     { ...none, title: 'health without its version', path: '/health' },

@@ -16,6 +16,8 @@ import { conditionOf, isTakenAsUp, isUnchecked } from '../../../shared/replicate
 import {
   type ConsulCheck,
   isPartOfNode,
+  type NodeDetails,
+  nodeDetailsOf,
   nodeOf,
   type ShownNode,
   type ShownService,
@@ -100,10 +102,16 @@ export function nodeMetaOf({ instance }: CatalogEntry): Readonly<Record<string, 
  */
 export function toNode(entry: CatalogEntry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
-  if (!isHosted(entry.instance.registration)) return { ...node, Meta: nodeMetaOf(entry) };
+  if (!isHosted(entry.instance.registration)) return { ...node, ...shownDetailsOf(entry), Meta: nodeMetaOf(entry) };
   const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
   const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
   return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry) };
+}
+
+/** A source can write any value into the details of its copies, so only the known fields are shown. */
+function shownDetailsOf({ service }: CatalogEntry): NodeDetails {
+  const { ID, TaggedAddresses } = nodeDetailsOf(service) ?? {};
+  return { ...(ID && { ID }), ...(TaggedAddresses && { TaggedAddresses }) };
 }
 
 /** @param key identifies the node, as the result of `nodeKeyOf` does */
@@ -131,7 +139,7 @@ export function toService(entry: CatalogEntry) {
 /** Unlike in Consul 1.7.3, `Address` is never empty, and a missing `Meta` is `{}`. */
 export function toRegisteredService(entry: CatalogEntry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
-  const { Node: _node, ...others } = entry.service.others;
+  const { Node: _node, NodeDetails: _details, ...others } = entry.service.others;
   const Weights = { Passing: weights.passing, Warning: weights.warning };
   const own = { ID: id, Service: name, Tags: tags, Address: address, Port: port, Meta: meta, Weights };
   return { ...own, EnableTagOverride: false, ...others, Connect: {}, ...indexesOf(entry) };
@@ -157,7 +165,7 @@ export function toNodeChecks(entry: CatalogEntry): HealthCheck[] {
     const ofAgent = Status === 'critical' ? 'Agent not live or unreachable' : alive.Output;
     const Output = CheckID === agentCheckId ? ofAgent : hideSecrets(state?.output ?? '');
     const [Name, Notes, Definition] = [hideSecrets(own.name), hideSecrets(own.notes), definitionOf(own)];
-    return { ...alive, CheckID, Name, Status, Notes, Output, Definition, ...indexesOf(entry) };
+    return { ...alive, CheckID, Name, Status, Notes, Output, Type: own.kind ?? '', Definition, ...indexesOf(entry) };
   });
   if (compat.consul.external) all.push(alive);
   if (isNode && instance.maintenance?.reason !== undefined) {

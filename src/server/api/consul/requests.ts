@@ -37,7 +37,7 @@ export function refuseOtherDatacenter(request: RestRequest, datacenter: string):
   if (dc && dc !== datacenter) {
     throw new RegistryError(
       'service_unavailable',
-      `No path to datacenter. This cluster is the datacenter "${datacenter}", and has no keys or sessions of others. Omit ?dc, or start the members with another --datacenter.`,
+      `No path to datacenter. This cluster is the datacenter "${datacenter}", and knows only the services of others. Omit ?dc, or start the members with another --datacenter.`,
     );
   }
 }

@@ -6,7 +6,6 @@ import {
   agentHealthResponse,
   consulVersion,
   defaultReason,
-  gossipProtocols,
   initialCoordinate,
   unknown,
 } from '../../../shared/consul/agent-api.ts';
@@ -23,7 +22,6 @@ import type { CheckResult } from '../../../shared/replicated/checks/checks.ts';
 import { consulKey, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { hashOf } from '../../../shared/replicated/consul/node-instance-key.ts';
 import { nearestDatacenter } from '../../../shared/replicated/datacenters.ts';
-import { endpointOf } from '../../../shared/replicated/endpoints.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
@@ -33,12 +31,21 @@ import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } f
 import { reachingInstancesOfProxy } from './instances-of-proxy.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
-import { listMembers } from './members.ts';
+import { listMembers, serverOf } from './members.ts';
 import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts';
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import { flagOf, parseHostedNode, prepare, resolveAgent, restOfPath, sendError, valuesOf } from './requests.ts';
+import {
+  flagOf,
+  parseHostedNode,
+  prepare,
+  refuseOtherDatacenter,
+  resolveAgent,
+  restOfPath,
+  sendError,
+  valuesOf,
+} from './requests.ts';
 import { type ConsulSelection, type Form, forms, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -301,7 +308,6 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       reply.send();
     }),
     route('PUT', '/catalog/register', operations.registerConsulService, async (request, reply) => {
-      // The node's `ID` and `TaggedAddresses` are ignored.
       const input = parseCatalogRegistration(request.body);
       requireDatacenter(request, input.datacenter, options);
       await request.call.run(operations.registerConsulService, input);
@@ -391,10 +397,11 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     bodyOf: (members: readonly MemberStatus[], leader: string | null, request: RestRequest) => unknown,
   ) =>
     route('GET', path, operations.status, async (request, reply) => {
+      // Consul ignores `dc` only where it does not ask the servers of a datacenter.
+      if (/^\/(status|operator)\//.test(path)) refuseOtherDatacenter(request, datacenter);
       const { members, leader } = await request.call.run(operations.status, undefined);
       sendJson(reply, bodyOf(members, leader, request));
     });
-  const endpoint = (member?: MemberStatus) => endpointOf(member?.rest_address ?? '');
   const addressOfLeader = (members: readonly MemberStatus[], leader: string | null) =>
     addressOf(members.find(({ id }) => id === leader));
   return [
@@ -404,6 +411,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     ),
     ofMembers('/operator/raft/configuration', raftConfigurationOf),
     route('GET', '/operator/autopilot/health', operations.status, async (request, reply) => {
+      refuseOtherDatacenter(request, datacenter);
       const health = autopilotHealthOf(await request.call.run(operations.status, undefined));
       sendJson(reply.status(health.Healthy ? 200 : 429), health);
     }),
@@ -412,7 +420,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
       sendJson(reply, await listMembers(request, options)),
     ),
     ofMembers('/agent/self', (members, leader, request) => {
-      const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
+      const own = members.find(({ id }) => id === nodeId);
       return {
         Config: {
           Datacenter: datacenter,
@@ -424,14 +432,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
         },
         DebugConfig: { DNSPort: options.dnsPort ?? -1 },
         Coord: initialCoordinate,
-        Member: {
-          Name: nodeId,
-          Addr: host,
-          Port: port,
-          Status: 1,
-          Tags: { dc: datacenter, role: 'consul' },
-          ...gossipProtocols,
-        },
+        Member: serverOf(nodeId, own, datacenter),
         Stats: {
           consul: { server: 'true', leader: String(leader === nodeId), leader_addr: addressOfLeader(members, leader) },
         },

@@ -7,6 +7,7 @@ import {
   type ExternalNode,
   externalNodeOf,
   isSameNode,
+  othersAt,
   toNodeRegistration,
 } from '../../../shared/consul/external-nodes.ts';
 import { invalid } from '../../../shared/consul/fields.ts';
@@ -15,7 +16,7 @@ import { mayChange } from '../../../shared/model/access/write-rights.ts';
 import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
-import { keyOfExternalNode, keyOfNode, nodeOf } from '../../../shared/replicated/consul/compat.ts';
+import { keyOfExternalNode, keyOfNode, nodeDetailsOf, nodeOf } from '../../../shared/replicated/consul/compat.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { agentService, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
@@ -143,7 +144,7 @@ export class ConsulCatalog {
   /** @param node is absent if the node has no instance, and exists only as a name and an address in its services */
   async #registerService(
     { service, check }: CatalogRegistration,
-    { name, address }: ExternalNode,
+    wanted: ExternalNode,
     node: ExternalNode | undefined,
   ): Promise<void> {
     const placed = (each: ConsulDefinition): ConsulDefinition => (node ? atNode(each, node) : each);
@@ -153,11 +154,12 @@ export class ConsulCatalog {
       if (!isListed) throw unknown('service', serviceId);
     }
     if (!service) return;
+    const { address } = wanted;
     const hasNodeAddress = service.address === '' && node?.address === address;
     const complete = {
       ...service,
       address: service.address || address,
-      others: { ...service.others, Node: { name, address } },
+      others: othersAt(wanted, service.others),
       ...(node && { external: { meta: node.meta, hasNodeAddress } }),
     };
     await this.#agent.register(complete, true, placed);
@@ -226,7 +228,7 @@ function nodeAfter({ node, keepsNode, service }: CatalogRegistration, before: Ex
 /** Returns the node that reads show if no external node with its name is stored. */
 function impliedNode(services: readonly Instance[]): ExternalNode | undefined {
   const [first] = definitionsOf(services.slice(0, 1));
-  return first && { ...nodeOf(first), meta: {}, checks: [] };
+  return first && { ...nodeOf(first), meta: {}, checks: [], details: nodeDetailsOf(first) };
 }
 
 /** Whether the request asks for something that only the node's own instance can store. */

@@ -41,12 +41,12 @@ interface StaticFile {
   readonly isVersioned: boolean;
 }
 
-/** Serves the web UI at `/ui/`, and sends browsers there from `/`. */
+/** Serves the web UI at `/ui/`, and sends browsers there from `/`. Other clients get a text, because checks ask for `/`. */
 export function serveWebUi(app: FastifyInstance, directory = built('ui')): void {
   const serve = fileSender(directory, 'ui', 'web UI');
 
   app.get('/', async (request, reply) => {
-    if (!request.headers.accept?.includes('text/html')) throw noSuchPath('/');
+    if (!request.headers.accept?.includes('text/html')) return 'Manifest. See /docs for the API reference.';
     return reply.redirect('ui/');
   });
 

@@ -23,7 +23,7 @@ export interface ConsulService {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly weights: { readonly passing: number; readonly warning: number };
-  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`, its `Node` (see `nodeOf`), and its `ImportMark`. */
+  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`, its `Node` (see `nodeOf`), its `NodeDetails`, and its `ImportMark`. */
   readonly others: Readonly<Record<string, unknown>>;
   /** Consul's details for each check, in the order of `Registration.checks`, which holds the ids of the checks. */
   readonly checks: readonly ConsulCheck[];
@@ -126,6 +126,17 @@ export type ShownService = Omit<ConsulService, 'agent' | 'checks'>;
 export interface ShownNode {
   readonly name: string;
   readonly address: string;
+}
+
+/** What `catalog/register` has said about a node besides its name, its address and its meta. */
+export interface NodeDetails {
+  readonly ID?: string;
+  readonly TaggedAddresses?: Readonly<Record<string, string>>;
+}
+
+/** The details are stored apart from `Node`, to which a source cannot add fields. */
+export function nodeDetailsOf({ others }: Pick<ShownService, 'others'>): NodeDetails | undefined {
+  return others.NodeDetails as NodeDetails | undefined;
 }
 
 /** Only a service from `catalog/register` names its node. For any other service, its address stands for the node. */

@@ -98,5 +98,9 @@ test('the name of a service is a prepared query that fails over', async () => {
   expect(await execute()).toEqual(['asia', 2, ['asia', 'asia']]);
   expect(await execute('limit=1')).toEqual(['asia', 2, ['asia']]);
   expect((await get('query/billing/execute?limit=x')).status).toBe(400);
-  expect((await get('query/absent/execute')).body).toMatchObject({ Service: 'absent', Nodes: [], Datacenter: 'dc1' });
+  expect(await get('query/absent/execute')).toMatchObject({
+    status: 404,
+    body: expect.stringMatching(/^Query not found/),
+  });
+  expect((await get('query/staging.billing/execute')).body).toMatchObject({ Service: 'billing', Nodes: [] });
 });

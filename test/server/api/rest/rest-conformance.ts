@@ -875,7 +875,7 @@ export function restConformance(where: string, start: Start, skipped: readonly s
 
       describe('with the words of a member', () => {
         test.each([
-          ['GET', '/metrics', 'No such path. Use /v1/metrics.'],
+          ['GET', '/cluster', 'No such path. Use /v1/cluster.'],
           ['GET', '/v1/nothing', 'No such path. See /docs for the API reference.'],
           ['POST', '/v1/catalog', 'This path does not support POST. Use GET or HEAD.'],
           [

@@ -40,9 +40,13 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
   const write = (stepOf: (request: RestRequest, key: string) => KeyOperation) => {
     return async (request: RestRequest, reply: RestReply, key: string) => {
       refuseOtherDatacenter(request, datacenter);
-      const result = await request.call.run(operations.writeKeys, [stepOf(request, key)]);
+      const step = stepOf(request, key);
+      const result = await request.call.run(operations.writeKeys, [step]);
+      const lacksSession = 'session' in step && step.session === '';
       // After `false`, a client would try again with the same session. This error tells it to create a new session.
-      const failure = result.isApplied ? undefined : result.failures.find(({ cause }) => cause === 'invalid-session');
+      const failure = result.isApplied
+        ? undefined
+        : result.failures.find(({ cause }) => cause === 'invalid-session' || lacksSession);
       if (failure) sendText(reply, 500, failure.what);
       else reply.type('application/json').send(Buffer.from(String(result.isApplied)));
     };

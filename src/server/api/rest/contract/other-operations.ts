@@ -104,6 +104,7 @@ export const getMetrics = {
   id: 'getMetrics',
   operation: operations.metrics,
   path: '/metrics',
+  prefixes: ['/v1', ''],
   summary: 'Get the metrics of a member',
   description: 'Uses the text format of Prometheus.',
   responses: {
