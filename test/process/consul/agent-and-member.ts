@@ -10,25 +10,40 @@ import { end } from './real-consul.ts';
 export interface AgentAndMember {
   readonly member: string;
   readonly agent: string;
+  readonly dnsPort: number;
   stop(): Promise<void>;
 }
 
-export async function startAgentAndMember(agentVariables: Record<string, string> = {}): Promise<AgentAndMember> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
-  const [http] = await freePorts(1);
-  const settings = { node_name: 'host-1', advertise_addr: '127.0.0.1', ports: { http, dns: -1 } };
-  writeFileSync(join(cluster.directory, 'agent.json'), JSON.stringify(settings));
+interface Options {
+  readonly nodeName?: string;
+  /** Further lines of the agent's configuration, in HCL. */
+  readonly settings?: readonly string[];
+  readonly program?: string | undefined;
+}
+
+export async function startAgentAndMember(
+  agentVariables: Record<string, string> = {},
+  { nodeName = 'host-1', settings = [], program = fastProgram() }: Options = {},
+): Promise<AgentAndMember> {
+  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program });
+  const [http, dnsPort = 0] = await freePorts(2);
+  const own = [
+    `node_name = "${nodeName}"`,
+    'advertise_addr = "127.0.0.1"',
+    `ports { http = ${http}, dns = ${dnsPort} }`,
+  ];
+  writeFileSync(join(cluster.directory, 'agent.hcl'), [...own, ...settings].join('\n'));
   const [member, agent] = [cluster.url(0), `http://127.0.0.1:${http}`];
-  const args = [fastProgram(), 'agent', '--config-file', 'agent.json', '--data-dir', 'agent'];
+  const args = [program, 'agent', '--config-file', 'agent.hcl', '--data-dir', 'agent'];
   const env = { MANIFEST_URL: member, ...agentVariables };
   const child: ChildProcess = spawn(process.execPath, args, { cwd: cluster.directory, env, stdio: 'ignore' });
   const stop = () => end(child).then(() => cluster.stop());
   try {
-    const findNode = async () => (await call(agent, 'GET', '/v1/catalog/node/host-1')).body?.Node;
+    const findNode = async () => (await call(agent, 'GET', `/v1/catalog/node/${nodeName}`)).body?.Node;
     await waitFor(findNode, { timeoutMs: 60_000, what: 'the agent to register its node' });
   } catch (error) {
     await stop();
     throw error;
   }
-  return { member, agent, stop };
+  return { member, agent, dnsPort, stop };
 }

@@ -62,7 +62,8 @@ const badServices = [
   ].map((fields) => ({ Name: 'web', ...fields })),
 ];
 
-export function randomCall(random: SimulatedRandom, targets: Targets): ConsulCall {
+/** @param keepsStatus gives each TTL check the same first status in all its registrations */
+export function randomCall(random: SimulatedRandom, targets: Targets, keepsStatus = false): ConsulCall {
   const { id, name, checks, extra } = random.pick(services);
   const some = (fields: object) => Object.fromEntries(Object.entries(fields).filter(() => random.chance(0.6)));
   const anyCase = (fields: object) =>
@@ -71,7 +72,11 @@ export function randomCall(random: SimulatedRandom, targets: Targets): ConsulCal
   const check = (kind: Kind) => ({
     ...some({ Notes: random.pick(['a note', null]), DeregisterCriticalServiceAfter: '90m' }),
     ...(kind === 'ttl'
-      ? { TTL: random.pick(['1h', '30m30s']), ...some({ Status: random.pick(statuses) }) }
+      ? {
+          TTL: random.pick(['1h', '30m30s']),
+          ...some({ Status: random.pick(statuses) }),
+          ...(keepsStatus && { Status: statuses[serviceIds.indexOf(id) % statuses.length] }),
+        }
       : {
           [kind === 'tcp' ? 'TCP' : 'HTTP']: targets[kind],
           Interval: '10m',

@@ -10,14 +10,15 @@ export const consulProgram = toolPath('consul');
 
 export interface RealConsul {
   readonly url: string;
+  readonly dnsPort: number;
   stop(): Promise<void>;
 }
 
 /** One agent with its data in memory, on loopback only. @param settings further lines of its configuration */
 export async function startConsul(...settings: readonly string[]): Promise<RealConsul> {
-  const [http, serf, server] = await freePorts(3);
+  const [http, serf, server, wan, dnsPort = 0] = await freePorts(5);
   const configuration = [
-    `ports { http = ${http}, serf_lan = ${serf}, server = ${server}, serf_wan = -1, dns = -1, grpc = -1 }`,
+    `ports { http = ${http}, serf_lan = ${serf}, server = ${server}, serf_wan = ${wan}, dns = ${dnsPort}, grpc = -1 }`,
     'disable_update_check = true',
     // Otherwise a new output reaches the catalog minutes later.
     'check_update_interval = "0s"',
@@ -36,7 +37,7 @@ export async function startConsul(...settings: readonly string[]): Promise<RealC
     await end(child);
     throw error;
   }
-  return { url, stop: () => end(child) };
+  return { url, dnsPort, stop: () => end(child) };
 }
 
 export async function end(child: ChildProcess): Promise<void> {
