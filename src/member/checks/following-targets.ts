@@ -8,7 +8,9 @@ import { derivedTarget, possibleBodies, usesInterface } from '../../shared/model
 import type { ServedOptions } from '../../shared/model/service.ts';
 import { type Check, type CheckBody, isProbed } from '../../shared/replicated/checks/checks.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import { invalidField } from '../../shared/replicated/errors.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
+import { shownTarget } from '../../shared/replicated/secrets.ts';
 import { sealed } from '../../shared/replicated/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import { aimedAt, senderOf, vetTargets } from './check-origin.ts';
@@ -45,7 +47,8 @@ export function withExplicitTargets(registration: Registration, bodies: readonly
 
 /**
  * Completes an update with the new targets. A target stays as it is if its interface is gone.
- * @throws RegistryError `validation_error` for a new target that the sender of the update may not have probed
+ * @throws RegistryError `validation_error` for a new target that the sender of the update may not have probed, or that
+ * must not get the secrets of its check
  */
 export async function withFollowingTargets(
   context: MemberContext,
@@ -62,7 +65,9 @@ export async function withFollowingTargets(
     const target = derivation && derivedTarget(derivation.body, after.interfaces);
     if (!derivation || target === undefined || target === derivedTarget(derivation.body, before.interfaces))
       return null;
-    return aimedAt(derivation.isAimed ? origin.address : sender.address, { ...check, target });
+    const next = aimedAt(derivation.isAimed ? origin.address : sender.address, { ...check, target });
+    if (carriesSecrets(check, derivation) && !isSameReceiver(check.target, next.target)) refuseMove(check, at);
+    return next;
   });
   if (moved.every((check) => check === null)) return after;
   const localMember = await vetTargets(context, moved, sender, options);
@@ -78,6 +83,25 @@ export async function withFollowingTargets(
     checks,
     origin: { ...origin, address, member, hosts: hosts.length > 0 ? hosts : undefined },
   });
+}
+
+/** Whether a moved check would send anything that reads hide. A query that comes from the interface does not move. */
+function carriesSecrets({ headers = {}, body, target }: Check, derivation: Derivation): boolean {
+  const hasSecretQuery = derivation.body.target !== undefined && shownTarget(target) !== target;
+  return Object.keys(headers).length > 0 || Boolean(body) || hasSecretQuery;
+}
+
+/** A program can change its port, but secrets stay on their host, and do not lose their encryption. */
+function isSameReceiver(before: string, after: string): boolean {
+  const [from, to] = [new URL(before), new URL(after)];
+  return from.hostname === to.hostname && (from.protocol === 'http:' || to.protocol === 'https:');
+}
+
+function refuseMove({ id }: Check, position: number): never {
+  throw invalidField(
+    `checks.${position}.target`,
+    `The check '${id}' has headers, a body or a token, which an update must not send to another host or without TLS. Register the instance again with its new address and its checks, for example with "chora-manifest apply".`,
+  );
 }
 
 function isTargeted(host: string, checks: readonly (Check | null)[]): boolean {

@@ -117,6 +117,33 @@ test('without a token, an update can move a target only to its sender', async ()
   await untilOutputs('10.0.0.2', '10.0.0.1');
 });
 
+test.each<CheckBody>([
+  { type: 'http', target: '/up', headers: { Authorization: 'Bearer s3cret' } },
+  { type: 'http', method: 'POST', body: 'password=s3cret' },
+  { type: 'http', target: '/up?token=s3cret' },
+  { type: 'mcp', headers: { 'X-Key': 's3cret' } },
+])('secrets follow another port, but neither another host nor a loss of TLS: %j', async (check) => {
+  const { add, update, targets, untilOutputs } = await start();
+  const origins = async () => (await targets())?.map((target) => new URL(target).origin);
+  const moveTo = (origin: string) => update({ REST: origin, MCP: origin });
+  await add([check]);
+  await moveTo('https://10.0.0.1:91');
+  for (const origin of ['https://10.0.0.2:91', 'http://10.0.0.1:91']) {
+    await expect(moveTo(origin)).rejects.toMatchObject({ code: 'validation_error', field: 'checks.0.target' });
+  }
+  expect(await origins()).toEqual(['https://10.0.0.1:91']);
+  await add([check], operator, '10.0.0.2');
+  await untilOutputs('10.0.0.2');
+});
+
+test("a token in the interface's query stays behind when the interface moves", async () => {
+  const { add, update, targets } = await start();
+  await add([{ type: 'http' }]);
+  await update({ REST: 'http://10.0.0.1:81/?token=s3cret' });
+  await update({ REST: 'http://10.0.0.2:81/' });
+  expect(await targets()).toEqual(['http://10.0.0.2:81/']);
+});
+
 test('a loopback interface keeps meaning the machine that has registered it', async () => {
   const { add, update, targets } = await start();
   await add([{ type: 'http', target: '/up' }], from('10.0.0.1'), '127.0.0.1');
