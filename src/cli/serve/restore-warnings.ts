@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { BackupOrigin } from '../../member/backup/backup.ts';
 import { areDifferent, type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
 import { earlierReleaseNote, isInherited, type NamedOptions } from '../../server/config/inheritance.ts';
+import { isLoopback } from '../../shared/base/loopback.ts';
 import { certificateNote } from './invited-member.ts';
 
 /** What a restore has stored for the member, and what is known about the old cluster. */
@@ -54,12 +55,19 @@ function aboutOptions({ origin, stored, file, hasConfig }: Restored): string | n
   // Backups of earlier releases cannot be compared option by option, because they also list options that had their
   // default.
   if (!origin.hasAllOptions) return earlierReleaseNote('backup', stored, file);
-  const isSet = (name: string): boolean =>
-    name in stored || name === 'rejoin' || (name === 'tls' && ('tls-cert' in stored || stored.secure === 'true'));
+  const implied = ['rejoin', ...('tls-cert' in stored ? ['tls'] : []), ...(isSecured(stored) ? ['secure', 'tls'] : [])];
+  const isSet = (name: string): boolean => name in stored || implied.includes(name);
   const lost = Object.entries(origin.options).filter(([name]) => isInherited(name) && !isSet(name));
   if (lost.length === 0) return null;
   const list = lost.map(([name, value]) => (String(value).length > 40 ? name : `${name} ${value}`)).join(', ');
   return `warning: the old cluster had options that this configuration does not set: ${list}. To keep these options, add them to ${file} and to your own configuration.`;
+}
+
+/** A member on the network is secured unless its options choose its access. */
+function isSecured({ secure, anonymous, host }: NamedOptions): boolean {
+  return secure === undefined
+    ? !anonymous && host !== undefined && !isLoopback(String(host))
+    : String(secure) === 'true';
 }
 
 /** The restored member begins alone, and `rejoin` is not valid for a single member. */

@@ -44,3 +44,15 @@ test.each<[string, Partial<Restored>, RegExp[]]>([
 ])('the warnings of a restore with %s', (_case, change, expected) => {
   expect(restoreWarningsOf({ ...faithful, ...change })).toEqual(expected.map((text) => expect.stringMatching(text)));
 });
+
+test.each<[Restored['stored'], boolean]>([
+  [{ host: '10.0.0.1' }, false],
+  [{ host: '0.0.0.0' }, false],
+  [{ host: '10.0.0.1', anonymous: 'write' }, true],
+  [{ host: '127.0.0.1' }, true],
+  [{}, true],
+])('a restore of a secured cluster with %j warns that secure is missing: %s', (stored, warns) => {
+  const origin = { ...cluster, hasAllOptions: true, options: { secure: true } } as const;
+  const warnings = restoreWarningsOf({ ...faithful, origin, hasConfig: true, stored });
+  expect(warnings).toEqual(warns ? [expect.stringContaining('does not set: secure true.')] : []);
+});
