@@ -35,12 +35,15 @@ export interface CopySettings {
   /** It is `null` if a dry run has no member to ask. */
   readonly manifest: ConsulApi | null;
   readonly isDryRun: boolean;
+  /** Whether the instances that were deregistered in Manifest are copied again. */
+  readonly overwrites: boolean;
   readonly validSeconds: number;
   /** It is called when the token may not change an instance. Only that instance fails. */
   onForbidden(): void;
 }
 
 export const movedWarning = 'It is registered in Manifest.';
+export const deregisteredWarning = 'It was deregistered in Manifest.';
 
 /** One instance on its way. The registry can refuse its probes one by one, and their status is then copied instead. */
 interface Attempt {
@@ -78,6 +81,7 @@ function settle(
   const failing = failingCheckOfNode(entry);
   const { result = failing ? 'node_down' : 'copied', check, message = '' } = response ?? {};
   if (result === 'moved') attempt.outcome = notCopied(entry, 'skipped', movedWarning);
+  else if (result === 'deregistered') attempt.outcome = notCopied(entry, 'skipped', deregisteredWarning);
   else if (result === 'node_down') {
     const why = `The check ${failing?.CheckID} of its node fails. Any earlier copy is removed.`;
     attempt.outcome = notCopied(entry, 'skipped', why);
@@ -90,9 +94,16 @@ function settle(
 }
 
 /** @returns no results if a dry run cannot ask the registry, which needs the right to write */
-async function send(instances: InstanceCopy[], { manifest, isDryRun }: CopySettings): Promise<readonly ImportResult[]> {
+async function send(
+  instances: InstanceCopy[],
+  { manifest, isDryRun, overwrites }: CopySettings,
+): Promise<readonly ImportResult[]> {
   if (!manifest) return [];
-  const request = { method: 'PUT', path: `/v1${importPath}`, body: { instances, dry_run: isDryRun } } as const;
+  const request = {
+    method: 'PUT',
+    path: `/v1${importPath}`,
+    body: { instances, dry_run: isDryRun, overwrite: overwrites },
+  } as const;
   if (isDryRun) return readBody(await manifest.attempt(request), importResults) ?? [];
   const response = await manifest.send(request);
   if (response.status === 501) {
@@ -142,6 +153,7 @@ function planOf({ entry, refused }: Attempt, validSeconds: number): { copy: Inst
       service: registrationOf(entry, standIn ? [...probes, standIn] : probes),
       maintenance: maintenance?.Notes ?? null,
       is_node_down: failingCheckOfNode(entry) !== undefined,
+      create_index: Service.CreateIndex ?? 0,
     },
     copied: {
       service: Service.Service,

@@ -160,7 +160,7 @@ async function copy(
     await inBulk(batches, io, { unit: 'keys', limit: parallelBatches, sizeOf: ({ length }) => length, run });
   } finally {
     report.copied.sort();
-    const fix = "To replace them with Consul's keys, add --overwrite-keys.";
+    const fix = "To replace them with Consul's keys, add --overwrite.";
     if (newer.length > 0)
       report.warnings.push(
         `Skipped keys ${namesText(newer.sort(), maxShownNewer)}. They were changed or deleted in Manifest. ${fix}`,

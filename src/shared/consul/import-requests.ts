@@ -15,17 +15,24 @@ const copy = z.strictObject({
   maintenance: z.string().nullable(),
   /** Whether a check of the node fails, so that the instance must have no copy. */
   is_node_down: z.boolean(),
+  /** Consul's `CreateIndex`, which changes if the instance is deregistered there and registers again. */
+  create_index: z.number().default(0),
 });
 
-const request = z.strictObject({ instances: z.array(copy).max(batchLimits.maxItems), dry_run: z.boolean() });
+const request = z.strictObject({
+  instances: z.array(copy).max(batchLimits.maxItems),
+  dry_run: z.boolean(),
+  /** Whether the instances that were deregistered in Manifest are copied again. */
+  overwrite: z.boolean().default(false),
+});
 
 export type InstanceCopy = z.infer<typeof copy>;
 export type ImportRequest = z.infer<typeof request>;
 
-/** The response has one result for each instance. With `moved`, Manifest has a registration that is newer than Consul's. */
+/** The response has one result for each instance. With `moved` and `deregistered`, Manifest's state is newer than Consul's. */
 export const importResults = z.array(
   z.object({
-    result: z.enum(['copied', 'moved', 'node_down', 'invalid', 'forbidden']),
+    result: z.enum(['copied', 'moved', 'deregistered', 'node_down', 'invalid', 'forbidden']),
     message: z.string().optional(),
     /** The id of the check that has made the instance invalid. */
     check: z.string().optional(),

@@ -27,7 +27,13 @@ const healthCheck = z.object({
 export const healthEntries = z.array(
   z.object({
     Node: z.object({ Node: text, Address: z.string() }),
-    Service: z.looseObject({ ID: z.string(), Service: z.string(), Address: text, Kind: text }),
+    Service: z.looseObject({
+      ID: z.string(),
+      Service: z.string(),
+      Address: text,
+      Kind: text,
+      CreateIndex: z.number().optional(),
+    }),
     Checks: z.array(healthCheck),
   }),
 );

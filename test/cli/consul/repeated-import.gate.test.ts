@@ -78,7 +78,7 @@ describe('a repeated import of keys', () => {
       'Skipped keys (5): "changed", "created", "deleted", "folder/a", "locked".',
     );
     expect(await keys()).toEqual({ changed: 'own', created: 'own', locked: 'old' });
-    await importAll('--overwrite-keys');
+    await importAll('--overwrite');
     expect(await keys()).toEqual(Object.fromEntries(consul.keys));
   });
 });
@@ -149,6 +149,43 @@ describe('a repeated import of instances', () => {
     await asProgram('check/register', { ID: 'own', Name: 'own', ServiceID: 'db', TTL: '1h' });
     await importAll();
     expect([await ports('?passing'), await read('health/checks/db')]).toMatchObject([[], [{ CheckID: 'own' }]]);
+  });
+
+  test('skips a copy that was deregistered in Manifest, until it may overwrite or Consul gets a new registration', async () => {
+    const { consul, importAll, ports, asProgram, keys } = await world();
+    const other = { name: 'web', node: 'n2', address: '192.0.2.2', port: 82 };
+    consul.instances = [{ name: 'web' }, other];
+    consul.keys.set('a', '1');
+    await importAll();
+    await asProgram('service/deregister/web');
+    expect((await importAll('--dry-run')).out).toContain('would be skipped');
+    expect((await importAll()).err).toContain('were deregistered in Manifest (1): "web"');
+    expect([await ports(), await keys()]).toEqual([[82], { a: '1' }]);
+    await importAll('--overwrite', '--no-keys');
+    expect((await ports()).sort()).toEqual([80, 82]);
+    await asProgram('service/deregister/web');
+    consul.instances = [{ name: 'web', createIndex: 2 }, other];
+    await importAll();
+    expect((await ports()).sort()).toEqual([80, 82]);
+  });
+
+  test('does not bring back a program that has replaced its copy and has stopped', async () => {
+    const { consul, importAll, ports, asProgram } = await world();
+    consul.instances = [{ name: 'web' }];
+    await importAll();
+    await asProgram('service/register', { Name: 'web', Address: '192.0.2.1', Port: 81 });
+    await asProgram('service/deregister/web');
+    await importAll();
+    expect(await ports()).toEqual([]);
+  });
+
+  test('brings a copy back when its node has recovered', async () => {
+    const { consul, importAll, ports } = await world();
+    for (const isNodeDown of [false, true, true, false]) {
+      consul.instances = [{ name: 'web', isNodeDown }];
+      await importAll();
+      expect(await ports()).toEqual(isNodeDown ? [] : [80]);
+    }
   });
 
   test("a host agent replaces its node's copy, and no other", async () => {

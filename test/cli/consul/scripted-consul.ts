@@ -13,19 +13,30 @@ export interface ListedInstance {
   /** The status of a TTL check. */
   readonly status?: string;
   readonly maintenance?: string;
+  readonly createIndex?: number;
+  readonly isNodeDown?: boolean;
 }
 
 export const filteredHeader = 'x-consul-results-filtered-by-acls';
 
 export function entryOf({ name, node = 'n1', address = '192.0.2.1', port = 80, ...more }: ListedInstance) {
-  const { meta = {}, status, maintenance } = more;
+  const { meta = {}, status, maintenance, createIndex = 1, isNodeDown } = more;
   const Checks = [
+    ...(isNodeDown ? [{ CheckID: 'serfHealth', ServiceID: '', Status: 'critical' }] : []),
     ...(status ? [{ CheckID: `ttl-${name}`, ServiceID: name, Type: 'ttl', Status: status }] : []),
     ...(maintenance
       ? [{ CheckID: `_service_maintenance:${name}`, ServiceID: name, Status: 'critical', Notes: maintenance }]
       : []),
   ];
-  const Service = { ID: name, Service: name, Address: '', Port: port, Tags: ['blue'], Meta: meta };
+  const Service = {
+    ID: name,
+    Service: name,
+    Address: '',
+    Port: port,
+    Tags: ['blue'],
+    Meta: meta,
+    CreateIndex: createIndex,
+  };
   return { Node: { Node: node, Address: address }, Service, Checks };
 }
 

@@ -12,6 +12,7 @@ import { consulApiOfMembers, consulAt, consulVariablesHelp } from '../../consul/
 import {
   type CopySettings,
   copyInstances,
+  deregisteredWarning,
   type ImportOutcome,
   movedWarning,
   notCopied,
@@ -32,7 +33,7 @@ import { type Column, printable, renderData, renderTable } from '../../terminal/
 interface ImportFlags extends ConnectionFlags {
   readonly dryRun?: boolean;
   readonly keys: boolean;
-  readonly overwriteKeys?: boolean;
+  readonly overwrite?: boolean;
   readonly validFor: string;
 }
 
@@ -61,7 +62,10 @@ export function addImportCommand(program: CommandWithHelp, io: CommandIo): void 
     )
     .option('--dry-run', 'show what would be copied, and change nothing')
     .option('--no-keys', 'copy only the services, and leave the keys out')
-    .option('--overwrite-keys', 'also replace the keys that were changed or deleted in Manifest')
+    .option(
+      '--overwrite',
+      'also copy the keys that were changed or deleted in Manifest, and the deregistered instances',
+    )
     .option('--valid-for <TIME>', 'time after which a copied status becomes critical', '1h')
     .addExamples(`
   $ chora-manifest import consul ${exampleConsulUrl} --dry-run
@@ -78,8 +82,6 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   const validSeconds = parseDurationMs(flags.validFor, '--valid-for') / 1_000;
   const manifest = await consulApiOfMembers([...membersIn(flags).keys()], flags);
   const consul = consulAt(url, timeoutMs);
-  if (flags.overwriteKeys && !flags.keys)
-    throw usageError('--overwrite-keys contradicts --no-keys', 'omit one of them');
   const { entries, isFiltered } = await fetchEntries(new ConsulReads(consul), io);
   // This request verifies that --url is not Consul itself, which has the same default port and would accept the writes.
   const probe = { method: 'GET', path: '/v1/services?limit=1' } as const;
@@ -99,10 +101,16 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
     const whySkipped = source ? `The source ${source} already has it.` : whyNeverCopied(entry);
     return { source, whySkipped, entry: whySkipped ? entry : inEnvironmentOfCommand(entry) };
   });
-  const settings = { manifest: isMember ? manifest : null, isDryRun: flags.dryRun === true, validSeconds, onForbidden };
+  const overwrites = flags.overwrite === true;
+  const settings = {
+    manifest: isMember ? manifest : null,
+    isDryRun: flags.dryRun === true,
+    overwrites,
+    validSeconds,
+    onForbidden,
+  };
   const copies = await copyAll(planned, settings, flags, io);
-  const keysSettings = { overwrites: flags.overwriteKeys === true, io };
-  const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest, keysSettings) : null;
+  const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest, { overwrites, io }) : null;
   // Standard output has only the instances, because programs parse that list.
   if (keys && keys.copied.length > 0) {
     io.writeError(`${flags.dryRun ? 'Would copy' : 'Copied'} keys ${printable(namesText(keys.copied))}.\n`);
@@ -192,7 +200,7 @@ const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
   { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
 ];
 
-/** The instances of a source share one warning, and so do those that have moved, because a move skips them on purpose. */
+/** The instances of a source share one warning, and so do those that are newer in Manifest, because a move skips them on purpose. */
 function* warningsAbout(
   outcomes: readonly ImportOutcome[],
   planned: readonly Planned[],
@@ -205,10 +213,17 @@ function* warningsAbout(
     const ids = skipped.map(({ entry }) => entry.Service.ID);
     yield `The import skips the instances that the source ${source} already has ${namesText(ids)}.`;
   }
-  const hasMoved = ({ warnings }: ImportOutcome) => warnings.includes(movedWarning);
-  const moved = outcomes.filter(hasMoved).map(({ id }) => id);
+  const newer = [movedWarning, deregisteredWarning];
+  const [moved = [], deregistered = []] = newer.map((warning) =>
+    outcomes.filter(({ warnings }) => warnings.includes(warning)).map(({ id }) => id),
+  );
   if (moved.length > 0) yield `The import skips the instances that are registered in Manifest ${namesText(moved)}.`;
-  const copies = outcomes.filter((outcome, at) => !planned[at]?.source && !hasMoved(outcome));
+  if (deregistered.length > 0) {
+    yield `The import skips the instances that were deregistered in Manifest ${namesText(deregistered)}. To copy them again, add --overwrite. With --no-keys, that option changes no key.`;
+  }
+  const copies = outcomes.filter(
+    ({ warnings }, at) => !planned[at]?.source && !newer.some((each) => warnings.includes(each)),
+  );
   for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);
   if (copies.some(({ status_only }) => status_only.length > 0)) {
     yield `A copied status becomes critical after ${validFor}, unless you repeat the import.`;

@@ -29,6 +29,7 @@ import type { CompatOptions } from '../api-options.ts';
 import { statusOf } from '../error-table.ts';
 import { ofMember, type Permissions, type Services } from '../operation-context.ts';
 import { ConsulAgent } from './consul-agent.ts';
+import { ImportedInstances } from './imported-instances.ts';
 
 /** A new instance has only this check until its maintenance is set, so that it gets no traffic in between. */
 const holdingCheck = (serviceId: string): CheckDefinition => ({
@@ -54,6 +55,7 @@ export class ConsulImport {
   readonly #compat: CompatOptions;
   readonly #options: ServedOptions;
   readonly #caller: Permissions;
+  readonly #imported: ImportedInstances;
   readonly #originals = new Map<string, Promise<readonly Instance[]>>();
 
   /** @throws RegistryError `forbidden` for the token of a node, because the copies belong to no host agent */
@@ -65,11 +67,13 @@ export class ConsulImport {
     // One key cannot stand for the many writes of a request.
     this.#options = { ...options, idempotencyKey: undefined };
     this.#caller = caller;
+    this.#imported = new ImportedInstances(this.#compat.keys, this.#options);
   }
 
   /** @throws RegistryError for a failure that concerns more than one instance, after all work has ended */
-  async run({ instances, dry_run }: ImportRequest): Promise<ImportResult[]> {
-    const outcomes = await Promise.allSettled(instances.map((each) => this.#resultOf(each, dry_run)));
+  async run(request: ImportRequest): Promise<ImportResult[]> {
+    const outcomes = await Promise.allSettled(request.instances.map((each) => this.#resultOf(each, request)));
+    await this.#imported.save();
     const results = outcomes.map((outcome) => {
       if (outcome.status === 'rejected') throw outcome.reason;
       return outcome.value;
@@ -78,9 +82,9 @@ export class ConsulImport {
     return results;
   }
 
-  async #resultOf(copy: InstanceCopy, isDryRun: boolean): Promise<ImportResult> {
+  async #resultOf(copy: InstanceCopy, request: ImportRequest): Promise<ImportResult> {
     try {
-      return { result: await this.#copy(copy, isDryRun) };
+      return { result: await this.#copy(copy, request) };
     } catch (error) {
       if (!(error instanceof RegistryError) || (error.code !== 'not_found' && !isAboutInstance(error))) throw error;
       const check = error instanceof RefusedCheckError ? error.check : undefined;
@@ -88,7 +92,7 @@ export class ConsulImport {
     }
   }
 
-  async #copy(copy: InstanceCopy, isDryRun: boolean): Promise<ImportResult['result']> {
+  async #copy(copy: InstanceCopy, { dry_run: isDryRun, overwrite }: ImportRequest): Promise<ImportResult['result']> {
     const { node } = copy;
     if (!/^[\w.:-]{1,253}$/.test(node.address)) throw invalid('The node has no valid address. Correct it in Consul.');
     const wanted = parseService(copy.service, agentAt(node.address, this.#compat), node.address);
@@ -96,11 +100,17 @@ export class ConsulImport {
     const listed = await agent.find(wanted.id);
     if (listed && !importMarkOf(listed.registration.compat?.consul)) return 'moved';
     const hasMoved = (await this.#originalsOf(wanted.name)).some((each) => isSameProcess(each, wanted, node));
+    const wasCopied = await this.#imported.has(copy, wanted.id);
+    if (wasCopied && !listed && !hasMoved && !overwrite) return 'deregistered';
     if (hasMoved || copy.is_node_down) {
+      // The copy of a failed node must come back when the node does.
+      if (listed && !isDryRun && !hasMoved) await this.#imported.delete(copy, wanted.id);
       if (listed && !isDryRun) await agent.remove(listed, listed.leaseId);
       return hasMoved ? 'moved' : 'node_down';
     }
-    if (!isDryRun) await this.#write(agent, wanted, copy, listed);
+    if (isDryRun) return 'copied';
+    await this.#write(agent, wanted, copy, listed);
+    if (!wasCopied) this.#imported.add(copy, wanted.id);
     return 'copied';
   }
 
