@@ -1,5 +1,5 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { DestinationStream, Logger } from 'pino';
 import { isOpenToOthers, makeDirectory, privateUmask } from '../../consensus/storage/make-directory.ts';
 import { describeOptions, warningsOf } from '../../server/config/describe-options.ts';
@@ -10,7 +10,7 @@ import type { MemberOptions } from '../../server/config/options.ts';
 import { rootNoteOf } from '../../server/config/root-member.ts';
 import { readClusterSecretFile, secretFileIn } from '../../server/config/secret-files.ts';
 import { createSecretFile } from '../../server/config/secret-writing.ts';
-import { needsClusterSecret } from '../../server/config/security.ts';
+import { needsClusterSecret, ownUrlOf } from '../../server/config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
 import { refuseChangeOfAccess } from '../../server/security/open-access.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
@@ -56,6 +56,7 @@ export async function runMember(
     isFromSetup || isInDataDir(flags, options),
   ).then((member) => {
     logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
+    if (options.secure && given.clusterSecrets === null) logger.info(firstStepsOf(options));
     const { dataDir, storage } = options;
     if (storage === 'disk' && isOpenToOthers(dataDir)) {
       logger.warn(`data-dir: other users of this machine can open ${dataDir}; run: chmod 700 ${dataDir}`);
@@ -103,6 +104,16 @@ async function withNewSecret(options: MemberOptions): Promise<MemberOptions> {
   } catch (error) {
     throw new CommandError(`cannot create the cluster secret in ${file}: ${(error as Error).message}`);
   }
+}
+
+/** The operator of a member that has created its own secret knows neither that file nor how to get in. */
+function firstStepsOf(options: MemberOptions): string {
+  const file = resolve(secretFileIn(options.dataDir));
+  return (
+    `this member is secured, and has created the cluster secret ${file}; keep a copy of it elsewhere. ` +
+    `To use commands on this machine, run: export MANIFEST_URL=${ownUrlOf(options)} MANIFEST_CLUSTER_SECRET_FILE='${file}'; ` +
+    'to give services, hosts and the web UI access, see docs/access.md'
+  );
 }
 
 /** Returns the directory of the configuration file, or `null` if the options do not come from a regular file. */

@@ -52,6 +52,9 @@ test.runIf(process.platform === 'linux')(
     const operate = (...args: string[]) => run(...args, '--url', urls[0] ?? '');
 
     await start(0, 'serve', '--secure', 'true');
+    const secretFile = join(on(0).cwd, '.manifest/data/cluster-secret');
+    const variables = `export MANIFEST_URL=${urls[0]} MANIFEST_CLUSTER_SECRET_FILE='${secretFile}'`;
+    await until('the way in for the operator', async () => printed.includes(variables));
     for (const i of [1, 2]) await start(i, ...(await operate('member', 'invite')).split(' ').slice(1, 4));
     await until('three voters', async () => JSON.parse(await operate('status', '-o', 'json')).failures_tolerated === 1);
 
@@ -134,7 +137,7 @@ test.runIf(process.platform === 'linux')(
       old,
       next,
       await run('member', 'token'),
-      readFileSync(join(on(0).cwd, '.manifest/data/cluster-secret'), 'utf8').trim(),
+      readFileSync(secretFile, 'utf8').trim(),
     ];
     for (const child of children) if (child.kill('SIGTERM')) await once(child, 'exit');
     const files = readdirSync(directory.path, { recursive: true, withFileTypes: true })
