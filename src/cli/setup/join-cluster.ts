@@ -6,19 +6,23 @@ import { judgeHosts } from '../serve/listening-hosts.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { InstalledMember } from './installed-member.ts';
+import { withOptionsOfMachine } from './machine-options.ts';
 import { moveMember } from './move-member.ts';
 import { moveSupersededData } from './superseded-data.ts';
 
 /** Sets up a further member, or the replacement of a member. @throws CommandError */
-export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: CommandIo): Promise<void> {
+export async function joinCluster(given: GivenInvitation, typed: JoinFlags, io: CommandIo): Promise<void> {
   const { address, invitation } = given;
   const member = new InstalledMember();
   const { dataDir, backupDir, config, service } = member;
   // Only root can create the backup directory that the cluster passes on.
-  const invited = new InvitedMember({ ...(service.isPersonal && { backupDir }), ...flags, dataDir }, member);
+  const invitedWith = (own: JoinFlags) =>
+    new InvitedMember({ ...(service.isPersonal && { backupDir }), ...own, dataDir }, member);
+  const isNew = !invitedWith(typed).hasAccepted(invitation);
+  const flags = isNew ? await withOptionsOfMachine(typed, member.stored) : typed;
+  const invited = invitedWith(flags);
   const storedText = () => (existsSync(config) ? readFileSync(config, 'utf8') : '');
   const before = storedText();
-  const isNew = !invited.hasAccepted(invitation);
   if (isNew) {
     await moveSupersededData(member, given, io);
     member.refuseData();

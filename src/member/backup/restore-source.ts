@@ -92,9 +92,13 @@ type Chosen = Pick<RestoreSource, 'path' | 'backup' | 'file'>;
 async function choose(path: string, skipped: Set<string>, guard?: ReadGuard): Promise<Chosen> {
   const verified = async (file: BackupFile) => ({ path: file.path, file, backup: await verifyForRestore(file) });
   if (!isDirectory(path)) return verified(await readWhole(path, guard));
-  const clusters = isDataDirectory(path) ? [] : byCluster(await candidatesIn(path, guard));
-  const [newest, ...earlier] = clusters;
-  if (!newest) return verified(await readDirectory(path, guard));
+  if (isDataDirectory(path)) return verified(await readDirectory(path, guard));
+  const [newest, ...earlier] = byCluster(await candidatesIn(path, guard));
+  if (!newest) {
+    throw new BackupError(
+      `${path} has neither a backup nor the data of a member. Name your copy of the backups, or the data directory on the machine of a surviving member.`,
+    );
+  }
   // A restored cluster continues the log's indexes. A cluster with a lower index may have begun empty by mistake.
   const rival = earlier.find(([each]) => each.header.appliedIndex > newest[0].header.appliedIndex);
   if (rival) {

@@ -38,7 +38,7 @@ export function readTokenFile(file: string, warn: Warn = () => {}, use: FileUse 
 /** Reads a file with one secret on each line. @throws Error that names the problem, and quotes no secret */
 export function readClusterSecretFile(file: string, warn: Warn = () => {}, use: FileUse = {}): readonly string[] {
   const ifMissing =
-    '; copy it from another member, or create the first one with: chora-manifest secret --file cluster-secret';
+    '; copy it from another member or from your own copy. For a new cluster, create it with: chora-manifest secret --file cluster-secret';
   return readLines(file, 'secret', clusterSecret, warn, use, ifMissing);
 }
 

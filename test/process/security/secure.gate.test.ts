@@ -133,12 +133,7 @@ test.runIf(process.platform === 'linux')(
       expect.stringMatching(/deleted +old/),
       expect.stringContaining('"next (127.'),
     ]);
-    const secrets = [
-      old,
-      next,
-      await run('member', 'token'),
-      readFileSync(secretFile, 'utf8').trim(),
-    ];
+    const secrets = [old, next, await run('member', 'token'), readFileSync(secretFile, 'utf8').trim()];
     for (const child of children) if (child.kill('SIGTERM')) await once(child, 'exit');
     const files = readdirSync(directory.path, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile() && !['token', 'cluster-secret'].includes(entry.name))
