@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { shellWord } from '../shared/base/text/shell-word.ts';
 import { names } from '../shared/model/advice/advice-text.ts';
 import { findingsOf, has } from '../shared/model/advice/findings.ts';
 import type { ClusterStatus } from '../shared/model/service.ts';
@@ -7,7 +8,7 @@ import type { MemberOptions } from './config/options.ts';
 import { flagsForMoved, movingAway, renderFlags } from './member-files.ts';
 
 /**
- * Adds the missing members and the `recover` command to an error, because retrying does not help an operator who has lost the
+ * Adds the missing members and the command for a recovery to an error, because retrying does not help an operator who has lost the
  * majority.
  * @param what the subject of the message, such as "A backup"
  * @returns `error` unchanged if a majority runs, or if the error has another cause
@@ -37,7 +38,9 @@ export function explainNoMajority(
   );
 }
 
-function recoverCommand({ dataDir, host, restPort, grpcPort, peerPort, authTokens }: MemberOptions): string {
+function recoverCommand(options: MemberOptions): string {
+  const { dataDir, host, restPort, grpcPort, peerPort, authTokens, isFromSetup } = options;
+  if (isFromSetup) return `chora-manifest setup --restore ${shellWord(resolve(dataDir))}`;
   const { command, target } = movingAway(dataDir);
   // `recover` finds the files in the old directory, but not the flags of this process.
   const own = {

@@ -4,7 +4,7 @@ import {
   memberCommand,
   names,
   removeCommand,
-  useRecover,
+  seeRecovery,
 } from '../../shared/model/advice/advice-text.ts';
 import { canCommit } from '../../shared/model/advice/commit-ability.ts';
 import { findingsOf, has, problemTextOf, reminderOf } from '../../shared/model/advice/findings.ts';
@@ -79,7 +79,7 @@ export function lacksMajority(cluster: ClusterStatus): boolean {
   return cluster.leader === null && voters.length > 0 && 2 * running.length <= voters.length;
 }
 
-export const lastResort = `if they are lost for good, ${useRecover}`;
+export const lastResort = `if they are lost for good, ${seeRecovery}`;
 
 function ofRedundancy(cluster: ClusterStatus): Verdict | null {
   const { members, failures_tolerated: tolerated } = cluster;

@@ -50,7 +50,7 @@ export async function runMember(
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
   const isStartedByDev = flags.startedByDev === true;
   const starting = start(
-    { ...options, isStartedByDev },
+    { ...options, isStartedByDev, isFromSetup },
     config,
     logger,
     isFromSetup || isInDataDir(flags, options),

@@ -1,6 +1,6 @@
 import { isMember } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
-import { names, useRecover } from '../../shared/model/advice/advice-text.ts';
+import { names, seeRecovery } from '../../shared/model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../shared/model/advice/commit-ability.ts';
 import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -166,7 +166,7 @@ function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts: 
     }
     return (
       `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
-      `If they are lost for good, ${useRecover}.`
+      `If they are lost for good, ${seeRecovery}.`
     );
   }
   const others = voters.filter(({ id }) => id !== remove);

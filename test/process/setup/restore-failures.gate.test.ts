@@ -71,6 +71,7 @@ describe.runIf(canRunAsNobody)('"setup --restore" (needs root)', () => {
 
   test.each([
     ['a damaged backup', '--restore damaged --cluster-secret-file secret', 'not a complete backup'],
+    ['a folder without backups', '--restore bin --cluster-secret-file secret', 'has neither a backup nor the data'],
     ['a missing secret', '--restore backups', 'lacks the cluster secret of the backup'],
     [
       'a default that changes the access',

@@ -116,6 +116,10 @@ test.runIf(canMakeHosts && canRunAsNobody)(
     await throughAgent(3, 'PUT', 'kv/app/newest', { value: 2 });
     await until('the key on the survivor', () => admin(second, 'token create newest --read'));
     for (const machine of [fresh, third]) await succeeds(machine, 'systemctl stop manifest');
+    const advice = `run "chora-manifest setup --restore ${second.root}/var/lib/manifest"`;
+    await until('the advice', async () => (await admin(second, 'member invite').catch(String)).includes(advice));
+    const config = 'etc/manifest/manifest.json';
+    third.write(config, JSON.stringify({ ...JSON.parse(third.read(config)), 'grpc-port': 8512 }));
     const recovered = await until('the recovery', () =>
       succeeds(second, shown('Recover from a lost majority')).catch((error: Error) => {
         if (!error.message.includes('a cluster still serves')) throw error;
@@ -124,6 +128,7 @@ test.runIf(canMakeHosts && canRunAsNobody)(
     expect(recovered).toContain(`The earlier data of this machine is now in ${second.root}/var/lib/manifest.old`);
     const joined = await joinAll(String(recovered), [newMachine(0), third]);
     expect(joined).toContain(`The earlier data of this machine is now in ${third.root}/var/lib/manifest.old`);
+    expect(JSON.parse(third.read(config))).toMatchObject({ host: '10.0.0.3', 'grpc-port': '8512' });
     await expectAllBack(second);
     expect((await throughAgent(4, 'GET', 'kv/app/newest?raw&consistent')).text).toBe('{"value":2}');
   },

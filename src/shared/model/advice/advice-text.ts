@@ -20,5 +20,3 @@ export const inviteCommand = (members: number) =>
   members === 1 ? '"chora-manifest member invite"' : memberCommand('invite');
 
 export const seeRecovery = 'see "Recover from a lost majority" in docs/recovery.md';
-
-export const useRecover = `${seeRecovery}, and use "chora-manifest recover"`;

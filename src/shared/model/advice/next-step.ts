@@ -1,7 +1,7 @@
 import { formatList } from '../../base/text/formats.ts';
 import { isStandbyOrReplica } from '../member-role.ts';
 import type { ClusterStatus } from '../service.ts';
-import { inviteCommand, memberCommand, names, namesWith, removeCommand, useRecover } from './advice-text.ts';
+import { inviteCommand, memberCommand, names, namesWith, removeCommand, seeRecovery } from './advice-text.ts';
 import { adviceOf, type Finding, has, problemsOf, reminderOf } from './findings.ts';
 
 type Known = Pick<ClusterStatus, 'node' | 'advice' | 'findings' | 'leader' | 'members' | 'failures_tolerated'>;
@@ -32,7 +32,7 @@ function stepForProblems(status: Known): string | null {
   const advised = advice === null ? [] : [asSentences(advice, status)];
   // Without a leader, the advice already covers the members that do not respond.
   if (advice !== null && leader === null) {
-    const lastResort = has(problems, 'no-majority') ? [`Only if these members are lost for good, ${useRecover}.`] : [];
+    const lastResort = has(problems, 'no-majority') ? [`Only if these members are lost for good, ${seeRecovery}.`] : [];
     return [...advised, ...lastResort].join(' ');
   }
   const forUnreachable = stepsForUnreachable(status);
