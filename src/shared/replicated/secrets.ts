@@ -51,11 +51,18 @@ const patterns: readonly RegExp[] = [
 /** A variable such as `$TOKEN` or `<password>` only tells a caller where its own secret belongs. */
 const placeholder = /^["']?(?:\$[A-Z_]+|\$\(.*|\$\{\w+\}|\{[A-Za-z_]+\}|<[\w -]+>|\.{3}|…)["']?$/;
 
+/** A switch or the name of a method is a setting that callers need, as in `use_token=false` or `auth=kerberos`. */
+const setting =
+  /(?:=(?:true|false|none)|\bauth=(?:basic|bearer|custom|digest|gssapi|iam|kerberos|ldap|nosasl|ntlm|oauth2?|plain|sasl))$/i;
+
+const isSetting = (match: string, before: string): boolean =>
+  setting.exec(match)?.[0].endsWith(`=${match.slice(before.length)}`) ?? false;
+
 /** Replaces each password and token in an address, a command or any other text. A second call changes nothing. */
 export function hideSecrets(text: string): string {
   if (!mayHaveSecret.test(text)) return text;
   const hide = (match: string, before: string): string =>
-    placeholder.test(match.slice(before.length)) ? match : before + hiddenMark;
+    placeholder.test(match.slice(before.length)) || isSetting(match, before) ? match : before + hiddenMark;
   return patterns.reduce((shown, pattern) => shown.replace(pattern, hide), text);
 }
 

@@ -23,6 +23,7 @@ test.each([
   'https://store/a?X-Amz-Credential=|a|&X-Amz-Signature=|b|&sig=|c|&clientSecret=|d|',
   'PGPASSWORD=|hush| psql --password=|hush| --api-key |sk-123| shop',
   'npx mcp-remote https://web/mcp --header "Authorization: Bearer |hush|" --header "X-Api-Key: |hush|"',
+  'http://web/up?auth=|basically|&password=|basic|&token=|a=true|',
   'Get "http://app:|hush|@web/up?token=|hush|": EOF',
 ])('hides the secrets in %s', (marked) => {
   const shown = marked.replace(/\|[^|]+\|/g, '(hidden)');
@@ -38,6 +39,9 @@ test.each([
   'http://[fd00::7]:80/a@b',
   'mongodb://a:1,b:2/shop?authSource=admin&appName=a@b',
   'amqp://queue?routing_key=orders&max_tokens=5&token_type=jwt&bypass=1&token=',
+  'jdbc:hive2://hive:10000/shop;auth=noSasl',
+  'hive://app@hive:10000/shop?auth=KERBEROS',
+  'http://web/feed?withCredentials=true&require_token=false&auth=none',
   'mailto:team@example.com',
   'sip:alice@phone:5060',
   'docker run image:1.2@sha256:0123abcd',
