@@ -27,6 +27,7 @@ import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { supportedLevelOf } from '../context/running-level.ts';
+import { comparedDigests } from '../context/shared-options.ts';
 import { normalLeaseClock } from '../leases/lease-clock-monitor.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import type { Quotas } from '../log/quotas.ts';
@@ -244,7 +245,7 @@ export class LocalCluster implements ClusterService, Reports {
       unconnected: memberIds(raft.membership).filter((id) => facilities.transport.problemWith(id) !== null),
       diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < snapshots.reserveBytes,
       featureLevel: supportedLevelOf(settings),
-      optionDigests: settings.optionDigests ?? [],
+      optionDigests: comparedDigests(settings.optionDigests ?? [], state.position.featureLevel),
       failovers: this.#recent(this.#failoversAtMs).length,
       restarting: this.#reports.others.flatMap(([id, { restartsAtMs }]) =>
         this.#recent(restartsAtMs).length > usualRestarts ? id : [],

@@ -881,6 +881,16 @@ test('members with different options are named, and the option', () => {
   expect(alerts()).toBe('options-differ b a');
 });
 
+test('another grace for a mass silence raises an alert only after an upgrade is complete', () => {
+  const digests = (grace: number) => sharedOptions.map((name) => (name === 'mass-silence-grace' ? grace : 1));
+  Object.assign(context.settings, { optionDigests: digests(600) });
+  machine.apply({ type: 'raise-level', featureLevel: 15 });
+  cluster.heard('a', reportOf({ optionDigests: digests(0) }));
+  expect(alerts()).toBe('');
+  machine.apply({ type: 'raise-level', featureLevel: latestLevel });
+  expect(alerts()).toBe('options-differ b a');
+});
+
 test('members with different DNS or TLS settings are named in the status, without an alert', async () => {
   const digests = (dns: number) => sharedOptions.map((name) => (name === 'dns-port' ? dns : 1));
   Object.assign(context.settings, { optionDigests: digests(1) });
