@@ -34,7 +34,7 @@ class Wsgiref(unittest.TestCase):
         self.addCleanup(self.client.close)
         path = os.pathsep.join([str(TESTS.parent / "src"), *filter(None, [os.environ.get("PYTHONPATH")])])
         self.program = subprocess.Popen(
-            [sys.executable, "-B", str(TESTS / "support/served_program.py"), self.kind, str(grace)],
+            [sys.executable, "-Bu", str(TESTS / "support/served_program.py"), self.kind, str(grace)],
             env={**os.environ, "MANIFEST_URL": registry.url, "PYTHONPATH": path},
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -149,6 +149,17 @@ class HttpServer(Wsgiref):
         self.expect_clean_end()
         self.assertEqual(self.output.count("lifespan ended"), self.kind == "uvicorn")
 
+    def test_cleans_up_while_a_young_silent_feed_still_uses_the_grace(self) -> None:
+        self.start(grace=8)
+        silent = self.call("GET", "/events", EVENTS)
+        self.program.send_signal(signal.SIGTERM)
+        stopped = time.monotonic()
+        assert self.program.stdout
+        self.assertIn("lifespan ended\n" if self.kind == "uvicorn" else "returned\n", self.program.stdout)
+        self.assertLess(time.monotonic() - stopped, 8)
+        self.program.kill()
+        silent.close()
+
     def test_cuts_off_busy_and_silent_feeds_that_are_older_than_the_grace_before_the_grace_ends(self) -> None:
         self.start(grace=8)
         leaving = self.connect()
@@ -158,12 +169,14 @@ class HttpServer(Wsgiref):
         silent = self.call("GET", "/events", EVENTS)
         ticker = self.call("GET", "/ticker", EVENTS)
         began = time.monotonic()
-        while time.monotonic() - began < 8:
-            ticker.readline()
-        young = self.call("GET", "/ticker", EVENTS)
+        young = []
+        for seconds, path in [(5, "/events"), (8, "/ticker")]:
+            while time.monotonic() - began < seconds:
+                ticker.readline()
+            young.append(self.call("GET", path, EVENTS))
         self.program.send_signal(signal.SIGTERM)
         stopped = time.monotonic()
-        for response in (ticker, young, silent):
+        for response in (ticker, silent, *young):
             self.expect_error(response)
         self.assertLess(time.monotonic() - stopped, 8)
         self.expect_clean_end()

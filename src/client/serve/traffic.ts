@@ -16,6 +16,9 @@ const requestEvents = new Set<unknown>(['request', 'checkContinue', 'checkExpect
 /** The first request of a new connection may be on its way for this long. */
 const firstRequestMs = 1_000;
 
+/** A stream that has sent nothing for this long counts as a feed if an old stream of its URL is silent too. */
+const quietMs = 3_000;
+
 /** An HTTP/2 session is cut with this error code. Otherwise its callers would see their streams end as usual. */
 const http2InternalError = 2;
 
@@ -133,9 +136,13 @@ export class Traffic {
     const streams = [...this.#exchanges.values()].filter((each) => each.response && isEndless(each));
     const sending = streams.filter(({ sentMs }) => sentMs >= oldestMs);
     // A busy feed always has young subscribers too, so an old stream that still sends decides for its whole URL.
-    const old = sending.filter(({ arrivedMs, url }) => arrivedMs < oldestMs && !this.#finiteRoutes.has(url));
-    const feeds = new Set(old.map(({ url }) => url));
-    return new Set(sending.filter(({ url, request }) => !feeds.has(url) && !isMcpFeed(request)));
+    const old = streams.filter(({ arrivedMs, url }) => arrivedMs < oldestMs && !this.#finiteRoutes.has(url));
+    const feeds = new Set(old.filter(({ sentMs }) => sentMs >= oldestMs).map(({ url }) => url));
+    const quietFeeds = new Set(old.map(({ url }) => url));
+    const quietSinceMs = systemFacilities.monotonicMs() - quietMs;
+    const isFeed = ({ url, sentMs, request }: Exchange): boolean =>
+      (sentMs < quietSinceMs ? quietFeeds : feeds).has(url) || isMcpFeed(request);
+    return new Set(sending.filter((each) => !isFeed(each)));
   }
 
   /** Resolves when the requests that are open now have ended, except for endless streams. */

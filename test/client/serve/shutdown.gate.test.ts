@@ -148,14 +148,17 @@ test.each([
   expect(await events).toBe('data: 1\n\ndata: done\n\n');
 });
 
-test('a busy feed that sends only now and then is cut off with its young subscribers', async () => {
+test.each([
+  ['sends only now and then', true],
+  ['is silent', false],
+])('a busy feed that %s is cut off with its young subscribers', async (_, sends) => {
   const server = createServer((_, response) => {
     response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
   }).listen(0);
   const service = await serve(server, {});
   const [[, response], old] = await Promise.all([once(server, 'request'), fetch(urlOf(server))]);
   skipGrace();
-  response.write(': still here\n\n');
+  if (sends) response.write(': still here\n\n');
   const young = await fetch(urlOf(server));
   skipTime(2 * endlessMs + 15_000);
   await Promise.all([...[old, young].map((each) => expect(each.text()).rejects.toThrow('terminated')), service.stop()]);

@@ -7,10 +7,14 @@ that has once finished a stream serves responses.
 from __future__ import annotations
 
 import re
+import time
 from typing import Hashable, Sequence, Set
 
 from ..recent_map import RecentMap
 from .open_work import Grace, OpenWork, Work
+
+#: A stream that has sent nothing for this long counts as a feed if an old stream of its URL is silent too.
+_QUIET_SECONDS = 3.0
 
 #: A server remembers at least half of this many routes.
 _MAX_ROUTES = 200
@@ -34,9 +38,11 @@ class Feeds:
         streams = [each for each in open_work if each.work is Work.EVENT_STREAM]
         silent = {each for each in streams if max(each.arrived_at, each.sent_at) < oldest_at}
         # A busy feed always has young subscribers too, so an old stream that still sends decides for its whole URL.
-        old = [each for each in streams if each.arrived_at < oldest_at and each not in silent]
-        urls = {each.url for each in old if not self._finite_routes.get(_guess_route(each))}
-        return {each for each in streams if each in silent or each.url in urls or each.is_mcp_feed}
+        old = [each for each in streams if each.arrived_at < oldest_at and not self._finite_routes.get(_guess_route(each))]
+        urls, quiet_urls = {each.url for each in old if each not in silent}, {each.url for each in old}
+        quiet_since = time.monotonic() - _QUIET_SECONDS
+        quiet = {each for each in streams if each.url in quiet_urls and max(each.arrived_at, each.sent_at) < quiet_since}
+        return silent | quiet | {each for each in streams if each.url in urls or each.is_mcp_feed}
 
 
 def _guess_route(work: OpenWork) -> Hashable:
