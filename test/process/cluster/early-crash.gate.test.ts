@@ -47,6 +47,31 @@ it.each([
   expect(changes.filter(({ record }) => record.status === 'up' || record.leader)).toEqual([]);
 });
 
+it.each(['production', 'pr-1-on-staging'] as const)(
+  'names a crash in %s as the cause, and not the closed port of a service that is listed while it starts',
+  async (environment) => {
+    const line = [
+      'register',
+      'slow',
+      '--version',
+      '1.0.0',
+      '--interface',
+      `REST=http://${address}`,
+      '--url',
+      cluster.url(0),
+    ];
+    const failed = `${cluster.url(0)}/v1/services?service=slow&environment=${environment}&status=unhealthy`;
+    const script = `setInterval(async () => (await (await fetch('${failed}')).json()).length > 0 && process.exit(7), 50)`;
+    expect(
+      (await run([...line, '--environment', environment, '--keep-alive', '--', process.execPath, '-e', script])).code,
+    ).toBe(7);
+    expect(await client.why('slow', { environment })).toMatchObject({
+      cause: 'crash',
+      summary: expect.stringContaining('exit code 7'),
+    });
+  },
+);
+
 it('reports the signal that has killed the service', async () => {
   await crash('killed', [], 'kill -KILL $$');
   expect((await changesOf('killed'))[0]?.reason).toContain('SIGKILL');

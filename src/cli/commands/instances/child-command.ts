@@ -162,6 +162,11 @@ export class ChildCommand {
     return writeReason(signal === null ? { kind: 'exit', code: String(exitCode) } : { kind: 'killed', signal });
   }
 
+  /** Whether the command has ended by itself after a stop signal, and so has handled that signal. */
+  get hasHandledStop(): boolean {
+    return this.#stoppedBy !== null && this.#endedBySignal === null;
+  }
+
   /** Removes the signal handlers, so that signals end this process again. */
   release(): void {
     for (const [name, handle] of this.#handlers) this.#signals.off(name, handle);

@@ -5,6 +5,12 @@ import { machineMs, ProcessTree } from '../../lock/process-tree.ts';
 const graceMs = 30_000;
 
 /**
+ * A script that handles the stop signal usually passes it on, and can end before its program does. Many programs give up
+ * their clean-up at a second signal, so the remaining processes have this time before they get one.
+ */
+const passedOnMs = 10_000;
+
+/**
  * The processes that the command of `register --keep-alive` has started, such as the program of a shell script. None may
  * outlive the command, because it would keep the port, and respond in place of the next release.
  */
@@ -27,11 +33,16 @@ export class ServiceProcesses {
     this.#tree.signal(0);
   }
 
-  /** Resolves when all processes have ended. */
-  end(signal: NodeJS.Signals, report: (text: string) => void): Promise<void> {
-    this.#tree.signal(signal);
-    return this.#tree.end(machineMs() + graceMs, true, (pids) =>
+  /**
+   * Resolves when all processes have ended.
+   * @param mayHaveSignal whether the command may have passed the stop signal on
+   */
+  async end(signal: NodeJS.Signals, mayHaveSignal: boolean, report: (text: string) => void): Promise<void> {
+    if (!mayHaveSignal) this.#tree.signal(signal);
+    const later = mayHaveSignal ? setTimeout(() => this.#tree.signal(signal), passedOnMs) : undefined;
+    await this.#tree.end(machineMs() + graceMs, true, (pids) =>
       report(`cannot end these processes of your service, and waits for them: ${pids.join(', ')}`),
     );
+    clearTimeout(later);
   }
 }

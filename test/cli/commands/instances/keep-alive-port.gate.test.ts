@@ -1,10 +1,13 @@
 import { EventEmitter } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { accepts } from '../../../../src/cli/commands/instances/accepting.ts';
 import { type PortProbes, untilPortOpens } from '../../../../src/cli/commands/instances/service-port.ts';
+import { startingForms } from '../../../../src/cli/commands/instances/starting-checks.ts';
+import type { InstanceRecord, RegistrationBody } from '../../../../src/shared/replicated/records.ts';
 import { freePorts } from '../../../harness/cluster.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
 import { startMember } from '../../../server/api/dns/dns-member.ts';
@@ -52,10 +55,11 @@ test.each(['CLI=a', 'UDP=127.0.0.1:9', 'syslog=udp://127.0.0.1:9'])(
   },
 );
 
-test('registers a UDP service whose interface does not name its protocol', async () => {
+test('a UDP service whose interface does not name its protocol gets traffic', async () => {
   const { port } = await scene();
   const service = node(`dgram.createSocket('udp4').bind(${port}, '127.0.0.1')`);
-  expect((await runUntilRegistered(['--interface', `statsd=127.0.0.1:${port}`], service)).code).toBe(143);
+  const serves = () => eventually(() => serving('a')).toHaveLength(1);
+  expect((await runUntilRegistered(['--interface', `statsd=127.0.0.1:${port}`], service, serves)).code).toBe(143);
 });
 
 test('registers a service with a probed check at once, because it serves only when the check passes', async () => {
@@ -64,32 +68,97 @@ test('registers a service with a probed check at once, because it serves only wh
   expect((await runUntilRegistered(flags, ['sleep', '20'])).code).toBe(143);
 });
 
+const listed = async (name: string, query = ''): Promise<InstanceRecord[]> =>
+  (await fetch(`${registry.url}/v1/services?service=${name}${query}`)).json() as Promise<InstanceRecord[]>;
+const serving = (name: string) => listed(name, '&status=serving');
+const eventually = <Value>(read: () => Promise<Value>) => expect.poll(read, { timeout: 10_000 });
+
+/** Runs a service whose port the test opens itself. Resolves when the command has printed `text`. */
+async function started(name: string, flags: readonly string[], text = `registered ${name}/`) {
+  const signals = new EventEmitter();
+  let printed = '';
+  const onError = (more: string) => {
+    printed += more;
+  };
+  const line = ['register', name, '--version', '1.0.0', ...flags, '--url', registry.url, '--keep-alive'];
+  const ended = run([...line, '--', 'sleep', '30'], { signals, onError });
+  onTestFinished(async () => {
+    await eventually(async () => signals.emit('SIGTERM')).toBe(true);
+    await ended;
+  });
+  await eventually(async () => printed).toContain(text);
+}
+
+function open(port: number): void {
+  const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+  onTestFinished(() => void server.close());
+}
+
 test.each([
-  ['REST=http://127.0.0.1', []],
-  ['redis=localhost', ['--check', 'ttl']],
-])('registers %s with %j only when its port is open', async (start, more) => {
-  const { port, file } = await scene();
-  const listen = `fs.writeFileSync('${file}', ''); net.createServer().listen(${port}, '127.0.0.1')`;
-  let wasOpen = false;
-  await runUntilRegistered(
-    ['--interface', `${start}:${port}`, ...more],
-    node(`setTimeout(() => { ${listen} }, 300)`),
-    () => {
-      wasOpen = existsSync(file);
-    },
-  );
-  expect(wasOpen).toBe(true);
+  ['plain', 'REST=http://127.0.0.1', [], undefined],
+  ['leased', 'redis=localhost', ['--check', 'ttl'], ['ttl']],
+  ['elected', 'REST=http://127.0.0.1', ['--candidate', '--permanent'], undefined],
+])('lists the %s service at once, and lets it serve only when its port is open', async (name, start, more, checks) => {
+  const { port } = await scene();
+  await started(name, ['--interface', `${start}:${port}`, ...more]);
+  const before = await listed(name);
+  expect([before.map(({ leader }) => leader), await serving(name)]).toEqual([[undefined], []]);
+  open(port);
+  await eventually(() => serving(name)).toMatchObject([{ id: before[0]?.id, status: 'up' }]);
+  expect((await listed(name)).map((each) => each.checks?.map(({ type }) => type))).toEqual([checks]);
 });
 
-test.each(['', 'env -i'])("a stop ends a script's program, and waits for its clean-up (%s)", async (wrapper) => {
-  const { port, file, isOpen } = await scene();
-  const cleanUp = `setTimeout(() => { fs.writeFileSync('${file}', 'clean'); process.exit() }, 200)`;
-  const program = `process.on('SIGTERM', () => ${cleanUp}); net.createServer().listen(${port}); setTimeout(process.exit, 20000)`;
-  const script = ['sh', '-c', `${wrapper} "$@"; true`, 'sh', ...node(program)];
-  const listens = () => waitFor(async () => (await isOpen()) || undefined, { timeoutMs: 10_000, what: 'the port' });
-  expect((await runUntilRegistered(['--interface', 'CLI=a'], script, listens)).code).toBe(143);
-  expect([await isOpen(), readFileSync(file, 'utf8')]).toEqual([false, 'clean']);
+test('a drain that begins during the start outlasts it', async () => {
+  const { port } = await scene();
+  await started('drained', ['--id', 'one', '--interface', `REST=http://127.0.0.1:${port}`]);
+  expect((await run(['drain', 'drained/one', '--url', registry.url])).code).toBe(0);
+  open(port);
+  await eventually(() => listed('drained')).toMatchObject([{ status: 'up', draining: true }]);
 });
+
+test('an instance with the same id keeps its traffic until the port of its successor is open', async () => {
+  const { port } = await scene();
+  await registry.register('replaced', 'one', '127.0.0.1:9');
+  await started('replaced', ['--id', 'one', '--interface', `REST=http://127.0.0.1:${port}`], 'cannot notice');
+  expect(await serving('replaced')).toMatchObject([{ interfaces: { REST: 'http://127.0.0.1:9' } }]);
+  open(port);
+  await eventually(() => serving('replaced')).toMatchObject([{ interfaces: { REST: `http://127.0.0.1:${port}` } }]);
+});
+
+test('why names an id that several starting services use', async () => {
+  for (const port of await freePorts(2))
+    await started('cloned', ['--id', 'one', '--interface', `REST=http://127.0.0.1:${port}`]);
+  expect(await (await fetch(`${registry.url}/v1/why/cloned`)).text()).toContain('registered in turn with the id one');
+});
+
+test('starts whose first probe finds the port open count as no failures', async () => {
+  const probing = await startMember(async () => ({ status: 'passing', output: 'Connected' }));
+  onTestFinished(() => probing.stop());
+  const read = async (path: string) => (await fetch(`${probing.url}/v1/${path}`)).json();
+  for (const id of ['one', 'two', 'three', 'four']) {
+    const body = { name: 'quick', id, version: '1.0.0', interfaces: { REST: `http://${id}:9000` } };
+    await probing.member.registry.register(startingForms(body, { host: id, port: 9000 })[0] as RegistrationBody);
+    await eventually(async () => {
+      await probing.clock.advance(100);
+      return read(`services?service=quick&status=serving&instance_id=${id}`);
+    }).toHaveLength(1);
+    await probing.member.registry.register(body);
+  }
+  expect(await read('why/quick')).toMatchObject({ verdict: { needs_attention: false } });
+});
+
+test.each(['"$@"; true', 'env -i "$@"; true', `trap 'kill $!; sleep 0.1' TERM; "$@" & wait`])(
+  "a stop ends a script's program with one signal, and waits for its clean-up (%s)",
+  async (line) => {
+    const { port, file, isOpen } = await scene();
+    const cleanUp = `setTimeout(() => { fs.writeFileSync('${file}', 'clean'); process.exit() }, 600)`;
+    const program = `process.once('SIGTERM', () => ${cleanUp}); net.createServer().listen(${port}); setTimeout(process.exit, 20000)`;
+    const script = ['sh', '-c', line, 'sh', ...node(program)];
+    const listens = () => waitFor(async () => (await isOpen()) || undefined, { timeoutMs: 10_000, what: 'the port' });
+    expect((await runUntilRegistered(['--interface', 'CLI=a'], script, listens)).code).toBe(143);
+    expect([await isOpen(), readFileSync(file, 'utf8')]).toEqual([false, 'clean']);
+  },
+);
 
 /** Returns after how many seconds the wait ends on the machine 10.0.0.7, or `null` if it lasts for five minutes. */
 async function secondsUntilReady(host: string, connect: (host: string, seconds: number) => string) {

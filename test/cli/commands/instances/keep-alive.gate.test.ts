@@ -124,7 +124,10 @@ describe('register --keep-alive', () => {
   it('reads the record from a file', async () => {
     const registry = await member();
     const directory = mkdtempSync(join(tmpdir(), 'manifest-keep-alive-'));
-    writeFileSync(join(directory, 'record.json'), JSON.stringify(recordOf('a', 'from-file')));
+    writeFileSync(
+      join(directory, 'record.json'),
+      JSON.stringify({ ...recordOf('a', 'from-file'), interfaces: { CLI: 'a' } }),
+    );
     const file = ['register', '--file', join(directory, 'record.json'), '--keep-alive', '--url', registry.url];
     expect((await run([...file, '--', ...command('process.exit(9)')])).code).toBe(9);
     rmSync(directory, { recursive: true });
@@ -186,7 +189,7 @@ describe('register --keep-alive', () => {
     expect(writes(registry).filter((write) => write === deregister)).toHaveLength(1);
   });
 
-  it('says after 10 s for which port it waits, and registers nothing', async () => {
+  it('says after 10 s for which port it waits', async () => {
     const [port] = await freePorts(1);
     const registry = await member();
     const signals = new EventEmitter();
@@ -199,7 +202,47 @@ describe('register --keep-alive', () => {
     };
     const line = [...flags, '--interface', `REST=http://127.0.0.1:${port}`, '--url', registry.url, '--', 'sleep', '20'];
     expect((await run(line, { signals, onError })).code).toBe(143);
-    expect(writes(registry)).toEqual([]);
+  });
+
+  it('runs nothing where the registry refuses the record of a service with a port', async () => {
+    const { url } = await member(() => refused(403, 'forbidden'));
+    const line = [
+      ...flags,
+      '--interface',
+      'REST=http://127.0.0.1:9',
+      '--url',
+      url,
+      '--',
+      ...command('process.exit(77)'),
+    ];
+    const { code, err } = await run(line);
+    expect([code === 77, err]).toEqual([false, expect.stringContaining('forbidden')]);
+  });
+
+  it.each([
+    [
+      'may not probe it',
+      { status: 400, body: { error: 'validation_error', message: 'No.', field: 'checks.0.target' } },
+    ],
+    ['cannot verify targets', refused(503, 'service_unavailable')],
+  ])('registers a service when its port opens, if the members %s', async (_, refusal) => {
+    const [port] = await freePorts(1);
+    const registry = await member((request) => (Object(request.body).checks ? refusal : undefined));
+    const signals = new EventEmitter();
+    const onError = (text: string) => void (text.includes('registered a/a-1') && signals.emit('SIGTERM'));
+    const line = [
+      ...flags,
+      '--interface',
+      `REST=http://127.0.0.1:${port}`,
+      '--url',
+      registry.url,
+      '--timeout',
+      '0.3s',
+      '--',
+    ];
+    const service = command(`net.createServer().listen(${port}, '127.0.0.1')`, 'setTimeout(process.exit, 15000)');
+    expect((await run([...line, ...service], { signals, onError })).code).toBe(143);
+    expect(writes(registry).at(-1)).toBe(deregister);
   });
 
   it.each([
