@@ -1,10 +1,6 @@
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ManifestClient } from '../../../client/index.ts';
-import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
-import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../consensus/transport/address.ts';
-import { errorText } from '../../../shared/base/text/error-text.ts';
 import { takenIdError, takesForeignId } from '../../../shared/model/taken-ids.ts';
 import { isCrashReason, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { longName } from '../../../shared/replicated/environment-names.ts';
@@ -31,9 +27,8 @@ import { reportEarlyCrash } from './early-crash.ts';
 import { registerOnce } from './register-once.ts';
 import { type ServicePort, servicePortOf, untilPortOpens } from './service-port.ts';
 import { ServiceProcesses } from './service-processes.ts';
-
-/** A registry that does not respond delays the start of the service, and the exit of this process, by at most this time. */
-const registryGraceMs = 3_000;
+import { endRegistration, problemOf, registryGraceMs, startRegistration } from './service-registration.ts';
+import { startingForms } from './starting-checks.ts';
 
 /** The lookup of whether the id is already registered delays the start of the service by at most this time. */
 const lookupMs = 1_000;
@@ -52,18 +47,6 @@ const signalGraceMs = 1_000;
  * it.
  */
 const noticeMs = 200;
-
-/** If the registry rejects the registration of a running service, the next attempt follows after this time. */
-const rejectionPauseMs = 5_000;
-
-/** These errors mean that the registration itself is invalid, so another attempt cannot succeed. */
-const mistakes: ReadonlySet<string> = new Set([
-  'validation_error',
-  'invalid_parameter',
-  'invalid_version',
-  'payload_too_large',
-  'forbidden',
-]);
 
 /** If the service accepts no connections after this time, a notice is printed, because its address may be wrong. */
 const readyNoticeMs = 10_000;
@@ -108,7 +91,7 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
     .option('--keep-alive', 'run the command after -- and keep the instance registered while it runs')
     .option(
       '--ready-at <HOST:PORT>',
-      'with --keep-alive: register when your service accepts connections here (default: the address of its interface, unless a check probes the service)',
+      'with --keep-alive: register when your service accepts connections here (default: register at once, and give it traffic when the port of its interface is open or its checks pass)',
     )
     .option(
       '--stop-signal <SIGNAL>',
@@ -261,14 +244,18 @@ async function runRegistered(
     if (holder && takesForeignId(complete, holder)) throw takenIdError(complete, holder);
     const conditions = awaited ? [whenReady(awaited, stopping.signal, report)] : [];
     // An instance of a preview gives way at once.
-    if (holder && !displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment))) {
+    const replaces =
+      holder && !displacesPreview(holder.metadata?.environment, longName(registration.metadata?.environment));
+    if (replaces) {
       report(
         `${registration.name}/${registration.id} is already registered. Your service replaces it after ${trialMs / 1_000} s`,
       );
       conditions.push(delay(trialMs, undefined, { signal: stopping.signal }));
     }
     const ready = conditions.length > 0 ? Promise.all(conditions) : null;
-    const registering = await startRegistration(client, registration, ready, stopping.signal, report);
+    // An instance with the same id keeps its traffic until this service can take it.
+    const starting = awaited && !readyAt && !replaces ? startingForms(registration, awaited) : [];
+    const registering = await startRegistration(client, { registration, ready, starting }, stopping.signal, report);
     if (isUnprobed) report(hangingNotice);
     let ending: Promise<boolean> | undefined;
     const deregister = (exitCode?: number) => {
@@ -301,7 +288,7 @@ async function runRegistered(
     // Closing the client ends the retries of a pending deregistration, so that its failure is reported.
     client.close();
     await ended;
-    await processes.end(stopSignal ?? 'SIGTERM', report);
+    await processes.end(stopSignal ?? 'SIGTERM', child.hasHandledStop, report);
     throw new CommandEnded(exitCode);
   } finally {
     child.release();
@@ -328,103 +315,18 @@ async function whenReady(
   report: (text: string) => void,
 ): Promise<void> {
   const shown = formatAddress(address);
-  const text = `not registered yet: waiting until your service accepts connections at ${shown}`;
+  const state = 'mayBeUdp' in address ? 'no traffic yet' : 'not registered yet';
+  const text = `${state}: waiting until your service accepts connections at ${shown}`;
   const notice = setTimeout(report, readyNoticeMs, text);
   try {
     if (!('mayBeUdp' in address)) await accepting(address, stopping);
     else if (!(await untilPortOpens(address, stopping))) {
       report(
-        `warning: this machine cannot connect to ${shown}, so your service is registered although it may not be ready. ` +
+        `warning: this machine cannot connect to ${shown}, so your service gets traffic although it may not be ready. ` +
           'Check that address, or add --ready-at with the address on which your service listens',
       );
     }
   } finally {
     clearTimeout(notice);
   }
-}
-
-/**
- * Starts to register the instance. Resolves after the first success or failure, or after `registryGraceMs`, while
- * retries continue in the background.
- * @param ready if given, the registration waits for this promise, and this function resolves at once
- */
-async function startRegistration(
-  client: ManifestClient,
-  registration: RegistrationBody,
-  ready: Promise<unknown> | null,
-  stopping: AbortSignal,
-  report: (text: string) => void,
-): Promise<{ readonly kept: Promise<KeptRegistration> }> {
-  let failedOnce = () => {};
-  const firstFailure = new Promise<void>((resolve) => {
-    failedOnce = resolve;
-  });
-  let errorBefore: unknown;
-  const options: KeepOptions = {
-    keepTrying: true,
-    keepDeregistering: true,
-    signal: stopping,
-    onFailure(error, failures) {
-      if (failures === 1 || isNewRejection(error, errorBefore)) report(`${errorText(error)} Trying again.`);
-      errorBefore = error;
-      failedOnce();
-    },
-    onRecovered: () => report('heartbeats succeed again'),
-    onReregistered: ({ name, id }) => report(`registered ${name}/${id} again`),
-    onSuperseded: () =>
-      report(
-        'another process registered the same name and id. Your service is registered again when that one has ended. Use another --id',
-      ),
-  };
-  let isRunning = ready !== null;
-  let lastReport = '';
-  /**
-   * Retries a rejected registration, because most causes are temporary: a proxy has no registry yet, a dependency starts
-   * later, or a token is being replaced.
-   */
-  const keep = async (): Promise<KeptRegistration> => {
-    for (;;) {
-      try {
-        return await client.keepRegistered(registration, options);
-      } catch (error) {
-        const isWrong = error instanceof RegistryError && mistakes.has(error.code);
-        if (stopping.aborted || (isWrong && !isRunning)) throw error;
-        const text = `not registered: ${errorText(error)} Trying again every ${rejectionPauseMs / 1_000} s.`;
-        if (text !== lastReport) report(text);
-        lastReport = text;
-        failedOnce();
-        await delay(rejectionPauseMs, undefined, { signal: stopping });
-      }
-    }
-  };
-  const kept = ready === null ? keep() : ready.then(keep);
-  const registered = kept.then(({ name, id }) => report(`registered ${name}/${id}`));
-  if (ready === null) await within(Promise.race([registered, firstFailure]), registryGraceMs);
-  isRunning = true;
-  // The rejection is ignored, because the service may end before it is registered.
-  registered.catch(() => {});
-  return { kept };
-}
-
-/** @returns false if the service has ended before its registration */
-async function endRegistration(
-  { kept }: { readonly kept: Promise<KeptRegistration> },
-  { permanent, checks = [] }: RegistrationBody,
-  reason: string,
-  report: (text: string) => void,
-): Promise<boolean> {
-  const result = await kept.then(
-    (registration) => registration.stop({ reason }),
-    // An error that is not a RegistryError means that the instance was never registered, so nothing has to be removed.
-    (error) => (error instanceof RegistryError ? ({ outcome: 'failed', error } as const) : null),
-  );
-  if (result?.outcome !== 'failed') return result !== null;
-  const end = permanent ? 'you deregister it' : checks.length > 0 ? 'a check keeps failing' : 'its lease ends';
-  report(`could not deregister; the instance may stay listed until ${end}: ${problemOf(result.error)}`);
-  return true;
-}
-
-function problemOf(error: unknown): string {
-  const isLate = error instanceof RegistryError && error.code === 'client_closed';
-  return isLate ? 'the registry did not respond' : errorText(error);
 }

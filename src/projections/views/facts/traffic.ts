@@ -13,6 +13,7 @@ import { hasNoAddress, noAddressReasonKey } from '../../../shared/replicated/con
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { positionOfTtl } from '../../../state/registry/check-states.ts';
 import { lapseMs } from '../../roster/roster.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import { reachFor } from '../reach.ts';
@@ -85,12 +86,13 @@ function* describingListed({ listed, covers, clusterEvents = [] }: Scene): Slice
     : sentences;
 }
 
-/** Names the ids that a process at another address took from a serving instance. */
+/** Names the ids that a process at another address took from an instance that served or sent heartbeats. */
 function* describingSharedIds({ events, nowMs }: Scene): Sliced<string[]> {
   const byId = new Map<string, Set<string>>();
   for (const { instance, previous, atMs } of events) {
     if (slice.isOver()) yield;
-    if (!previous || previous.leaseId === instance.leaseId || !isServing(previous) || atMs <= nowMs - lapseMs) continue;
+    if (!previous || previous.leaseId === instance.leaseId || atMs <= nowMs - lapseMs) continue;
+    if (!isServing(previous) && previous.checks?.[positionOfTtl(previous.registration)]?.status !== 'passing') continue;
     const [before, after] = [previous, instance].map(({ registration }) => addressOf(registration));
     const { id, source } = instance.registration;
     // A host agent or a source gives each process its own id, so another address there is only a move.

@@ -4,8 +4,10 @@ import type { Refusals, RefusedHeartbeats } from '../../../shared/model/causes/r
 import { listOwnChecks } from '../../../shared/model/checks/not-checked.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { readReason, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
 import type { Sources } from './investigation.ts';
-import type { Loss, LossKind } from './losses.ts';
+import { isCrash, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf } from './sentences.ts';
 import { massSilenceAround } from './shared-silence.ts';
@@ -42,6 +44,10 @@ export type RegistryFacts = Pick<Sources, 'clusterEvents' | 'refusals'>;
 export function ownCauseOf(loss: Loss, { clusterEvents, refusals }: RegistryFacts, bootedNode?: string): OwnCause {
   const { kind, instance } = loss;
   if (bootedNode) return { cause: 'node', clause: `the node ${bootedNode} rebooted` };
+  // A port that has not opened yet says less than the crash that has ended the start.
+  const isStart = !!loss.event && !isServing(loss.event.previous);
+  if (isStart && isCrash(loss.removal) && failingCheckOf(instance)?.type === 'tcp')
+    return { cause: 'crash', clause: clauseOf({ ...loss, kind: 'crash', event: loss.removal }) };
   const refusal = refusalOf(loss, refusals);
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.
