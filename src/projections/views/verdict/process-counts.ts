@@ -66,8 +66,13 @@ export function* countingWith(covered: Covered, surplusIds: SurplusIds): Sliced<
  * A failure that uses up a surplus leaves no vacancy. Returns a vacancy for each failed process whose surplus was only a
  * further id of another process, so that no new process can have replaced it.
  * @param spare the ids of the unhealthy instances that have left no vacancy
+ * @param superseded the ids whose process serves under a later id
  */
-export function* findingHiddenFailures(covered: Covered, spare: readonly string[]): Sliced<Vacancy[]> {
+export function* findingHiddenFailures(
+  covered: Covered,
+  spare: readonly string[],
+  superseded: ReadonlySet<string>,
+): Sliced<Vacancy[]> {
   const { listed, roster } = covered;
   const noted = spare.flatMap((id) => roster.notes.get(id)?.of ?? []).filter(({ fate }) => fate === 'unhealthy');
   const [first] = noted;
@@ -79,8 +84,10 @@ export function* findingHiddenFailures(covered: Covered, spare: readonly string[
   let repeats = 0;
   for (const row of surplusIds.size > 0 ? listed.headers() : []) {
     if (slice.isOver()) yield;
-    if (!servesIn(covered, row)) continue;
-    const process = surplusIds.get(row.registration.id) ?? row.registration.id;
+    const { id } = row.registration;
+    // An earlier id of a serving process counts even if it has failed in the meantime.
+    if (!servesIn(covered, row) && !(superseded.has(id) && roster.vacancies.get(id))) continue;
+    const process = surplusIds.get(id) ?? id;
     const otherMs = startedMs.get(process);
     if (otherMs !== undefined && first.atMs < Math.max(otherMs, row.registeredAtMs) + graceMs) repeats++;
     startedMs.set(process, Math.min(otherMs ?? row.registeredAtMs, row.registeredAtMs));

@@ -87,7 +87,7 @@ export function* findingShortage(
   const isSpare = (id: string): boolean => !roster.vacancies.get(id) && !hasTime(roster.starters.get(id));
   const spare = yield* filtering(unhealthy, isSpare);
   const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
-  const hidden = covered && failures.length === 0 ? yield* findingHiddenFailures(covered, spare) : [];
+  const hidden = covered && failures.length === 0 ? yield* findingHiddenFailures(covered, spare, superseded) : [];
   const additional =
     listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : hidden;
   const [lacking, earlier] = [[...additional, ...vacancies], findEarlierIds(listed)];
