@@ -116,6 +116,8 @@ test('the comparison has every route of a member that returns JSON', () => {
   const served = consulRoutes({ datacenter: 'dc1', nodeId: 'node-1' } as CompatOptions)
     .map(({ endpoint }) => endpoint)
     .filter(({ operation }) => operation !== operations.describe)
+    // Consul has no route for an import.
+    .filter(({ operation }) => operation !== operations.importConsulServices)
     // The writes of an agent have empty responses. A route with a wildcard has a twin that only refuses an empty name.
     .filter(({ method, path }) => !(method === 'PUT' && path.startsWith('/agent/')))
     .filter(({ path }, _, all) => !all.some((other) => other.path === `${path}/*`));
