@@ -165,7 +165,8 @@ function factOfWarning(output: string, instances: readonly Instance[]): FoundFac
 }
 
 /** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
-function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, stated: readonly Loss[]): FoundFact[] {
+function factsOfRestarts(scene: Scene, stated: readonly Loss[]): FoundFact[] {
+  const { roster, covers, events, allEvents, lacksEvents, verdict, service } = scene;
   const all = roster?.failureSeries.filter(({ environment }) => covers(environment)) ?? [];
   const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
   const starts = events.filter(({ instance, previous }) => instance.leaseId !== previous?.leaseId);
@@ -173,8 +174,11 @@ function factsOfRestarts({ roster, covers, events, verdict, service }: Scene, st
   const hasRestarted = (id: string, atMs: number): boolean =>
     events.some((each) => each.atMs === atMs && each.instance.registration.id === id) &&
     starts.some((each) => each.instance.registration.id === id && each.atMs >= atMs);
+  // A failure from before the events that were read may well have an event, and then a sentence in `why`.
+  const unreadMs = lacksEvents ? (allEvents[0]?.atMs ?? 0) : 0;
+  const isUnstated = (atMs: number): boolean => atMs > unreadMs && !statedMs.has(atMs);
   const unstated = all.flatMap((series) =>
-    series.failures.flatMap((each) => (statedMs.has(each.atMs) ? [] : { ...each, isOfLoop: isFlapping(series) })),
+    series.failures.flatMap((each) => (isUnstated(each.atMs) ? { ...each, isOfLoop: isFlapping(series) } : [])),
   );
   const ends = unstated.filter(({ id, atMs }) => hasRestarted(id, atMs));
   const others = unstated.filter((each) => each.isOfLoop && !ends.includes(each));

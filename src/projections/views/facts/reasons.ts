@@ -48,7 +48,11 @@ export function* describingLosses(sources: Sources, current: Loss[], earlier: Lo
     if (at < current.length) (groups.get(key)?.now ?? rest).push(loss);
     else groups.get(key)?.before.push(loss);
   }
-  const facts = [...groups.values()].map(({ now, before }) => factOfReason(sources, now, before));
+  // Without all events, a sentence on earlier failures could omit instances. Only a count admits that, with "at least".
+  const stated = [...groups.values()].filter(
+    ({ now, before }) => !sources.lacksEvents || now[0] || areRepeated(before),
+  );
+  const facts = stated.map(({ now, before }) => factOfReason(sources, now, before));
   const labels = labelsOf(rest);
   const words = toSentence(phrase`${nameInstances(labels)} ${labels.length > 1 ? 'are' : 'is'} not serving either`);
   return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], ...words, losses: rest }] : facts;
@@ -69,7 +73,7 @@ function factOfReason(sources: Sources, now: Loss[], before: Loss[]): FoundFact 
   };
   const atLeast = sources.lacksEvents ? 'at least ' : '';
   if (now.length === 0) {
-    const times = before.length > labels.length ? `, ${atLeast}${before.length} times in the last hour` : '';
+    const times = areRepeated(before) ? `, ${atLeast}${before.length} times in the last hour` : '';
     // The clause on missing heartbeats has a time of its own.
     const when =
       latest.kind === 'heartbeats' && !nodeClauseOf(latest)
@@ -121,6 +125,8 @@ function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): Wordin
 function labelsOf(losses: readonly Loss[]): string[] {
   return distinct(losses.map(({ instance }) => labelOf(instance)));
 }
+
+const areRepeated = (losses: readonly Loss[]): boolean => losses.length > labelsOf(losses).length;
 
 function timeOfLoss({ kind, event, instance }: Loss): number {
   return (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? event?.atMs ?? 0;

@@ -58,6 +58,29 @@ describe('one service', () => {
     await expectWhy('api', 'crash', `after ${count - 1} such failures`);
   });
 
+  test('states nothing in the overview about failures that its 300 events cover only in part', async () => {
+    for (const id of 'abc') stage.start(`api/${id}`, { hasCheck: true });
+    for (const id of 'abc') stage.report(`api/${id}`, 'passing');
+    const fail = (id: string, output: string) => {
+      stage.wait(1);
+      stage.report(`api/${id}`, 'critical', output);
+      stage.report(`api/${id}`, 'passing');
+    };
+    for (const id of 'aaab') fail(id, 'HTTP 503');
+    for (let starts = 0; starts < 150; starts++) {
+      stage.start(`api/${starts}`);
+      stage.stop(`api/${starts}`, 'done');
+    }
+    fail('c', 'HTTP 503');
+    stage.report('api/b', 'critical', 'HTTP 500');
+    const { catalog, position, rosters } = stage.state;
+    const records = { refusals: stage.refusals, rosters };
+    const { problems } = inOneGo(makingOverview(catalog, position, stage.history.recent, records)).value;
+    const texts = problems[0]?.facts?.map(({ text }) => text) ?? [];
+    expect(texts[0]).toContain('HTTP 500');
+    expect((await stage.why('api')).current_facts?.map(({ text }) => text)).toEqual(expect.arrayContaining(texts));
+  });
+
   test('quotes a failing check, and reports the recovery', async () => {
     stage.start('api', { hasCheck: true });
     await expectWhy('api', undefined, 'had no result');
