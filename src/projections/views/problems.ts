@@ -24,6 +24,7 @@ import { unhealthySince } from '../roster/failures.ts';
 import { countingAmong } from './census.ts';
 import { findingDependentsAmong } from './dependents.ts';
 import { type Facts, toServiceFact } from './facts/index.ts';
+import { listingOf } from './past-listing.ts';
 import { findingFailuresBeforeRestart, findingUpHistory, lastEventOf, upChangeOf } from './service-past.ts';
 import type { Covers } from './subject.ts';
 import {
@@ -243,10 +244,11 @@ type Captured = ReturnType<typeof capture>;
 type Moment = Pick<Position, 'revision' | 'wallMs' | 'leaseMs'>;
 
 export function* addingDetails({ history, facts }: Sources, captured: Captured, now: Moment): Sliced<Problem> {
-  const { summary, canBeCalled, covers, failures, last, dependents } = captured;
+  const { summary, canBeCalled, covers, failures, instances, last, dependents } = captured;
   const { service, kind, verdict } = summary;
   const unhealthy = yield* summarizingUnhealthy(history, captured, now);
-  const up_history = yield* findingUpHistory(service, history, now, unhealthy.servingIds, covers);
+  const listing = listingOf(instances, instances.length);
+  const up_history = yield* findingUpHistory(service, history, now, unhealthy.servingIds, covers, listing);
   const changesUp = (event: RegistryEvent) => event.revision <= now.revision && upChangeOf(event, covers) !== 0;
   let change: RegistryEvent | undefined;
   if (kind === 'unserved' || kind === 'below_minimum') change = lastEventOf(service, history, covers);

@@ -14,6 +14,7 @@ import type { LocalEvents } from '../history/local-events.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { type InstanceObservation, isRemoval } from '../roster/observations.ts';
 import { isLost } from '../roster/roster.ts';
+import type { PastListing } from './past-listing.ts';
 import type { Covers } from './subject.ts';
 
 const upHistoryMs = 1_800_000;
@@ -38,6 +39,7 @@ export function lastEventOf(service: string, history: LocalEvents, covers: Cover
 /**
  * Reconstructs how many instances served over the last 30 minutes.
  * @param up the number of covered ids that served at `now.revision`; later events are ignored
+ * @param listing has the instances of that revision, and is taken back in time. Without it, each id counts.
  */
 export function* findingUpHistory(
   service: string,
@@ -45,17 +47,22 @@ export function* findingUpHistory(
   now: { readonly revision: number; readonly wallMs: number },
   up: number,
   covers: Covers,
+  listing?: PastListing,
 ): Sliced<Problem['up_history']> {
   const beginMs = Math.max(now.wallMs - upHistoryMs, history.startMs);
   const changes: { readonly atMs: number; readonly up: number }[] = [];
-  let upThen = up;
+  let ids = up;
+  let upThen = ids - (listing?.countRepeats(covers) ?? 0);
   for (const event of history.ofService(service)) {
     if (slice.isOver()) yield;
     if (event.revision > now.revision) continue;
     if (event.atMs <= beginMs || changes.length > maxUpChanges) break;
-    const change = upChangeOf(event, covers);
-    if (change !== 0 && changes.at(-1)?.atMs !== event.atMs) changes.push({ atMs: event.atMs, up: upThen });
-    upThen -= change;
+    const { instance, previous } = eventHeaderOf(event);
+    listing?.set(instance.registration.id, previous);
+    ids -= upChangeOf(event, covers);
+    const upBefore = ids - (listing?.countRepeats(covers) ?? 0);
+    if (upBefore !== upThen && changes.at(-1)?.atMs !== event.atMs) changes.push({ atMs: event.atMs, up: upThen });
+    upThen = upBefore;
   }
   if (changes.length <= maxUpChanges) changes.push({ atMs: beginMs, up: upThen });
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));

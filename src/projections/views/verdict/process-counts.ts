@@ -6,18 +6,17 @@
 import { finding, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
-import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
 import { togetherMs } from '../../roster/serving-sites.ts';
 import type { Covers } from '../subject.ts';
-import type { SurplusIds } from './surplus-ids.ts';
+import type { ListedIds, SurplusIds } from './surplus-ids.ts';
 import { canHaveSurplusIds, findEarlierIds, groupIds } from './surplus-ids.ts';
 
 /** The part of a service that one verdict covers. */
 interface Covered {
-  readonly listed: ListedService;
+  readonly listed: ListedIds;
   readonly roster: Roster;
   readonly vacancies: readonly Vacancy[];
   readonly covers: Covers;
@@ -103,22 +102,22 @@ export function* findingHiddenFailures(
 function* findingEnoughSites(covered: Covered): Sliced<boolean> {
   const mostLacking = covered.vacancies.length + covered.listed.draining;
   const sites = new Set<string | undefined>();
-  const isEnough = (row: Row) => servesIn(covered, row) && sites.add(siteOfHeader(row)).size >= mostLacking;
+  const isEnough = (row: InstanceHeader) => servesIn(covered, row) && sites.add(siteOfHeader(row)).size >= mostLacking;
   return (yield* finding(covered.listed.headers(), isEnough)) !== undefined;
 }
 
 /** A safe restart uses up a surplus that exceeds the serving ids. That surplus can belong to the ids of another process. */
-function hasLeftNoVacancy({ roster, covers }: Covered, { registration, maintenance }: Row): boolean {
+function hasLeftNoVacancy({ roster, covers }: Covered, { registration, maintenance }: InstanceHeader): boolean {
   const isRestarting = holdersOf(maintenance).includes('restart');
   return isRestarting && covers(registration.metadata.environment) && !roster.starters.get(registration.id);
 }
 
-function servesIn({ covers }: Covered, row: Row): boolean {
+function servesIn({ covers }: Covered, row: InstanceHeader): boolean {
   return standingOf(row).serves && covers(row.registration.metadata.environment);
 }
 
 /** Returns the ids whose process serves under a later id. Whatever has become of such an id, no process lacks. */
-export function findSupersededIds(listed: ListedService | undefined): ReadonlySet<string> {
+export function findSupersededIds(listed: ListedIds | undefined): ReadonlySet<string> {
   const superseded = new Set<string>();
   for (const [id, standIn] of findEarlierIds(listed)) {
     const [row, later] = [listed?.headerOf(id), listed?.headerOf(standIn)];

@@ -4,7 +4,6 @@ import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
-import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
@@ -26,7 +25,7 @@ import {
   findSupersededIds,
   onePerProcess,
 } from './process-counts.ts';
-import { findEarlierIds } from './surplus-ids.ts';
+import { findEarlierIds, type ListedIds } from './surplus-ids.ts';
 import type { Tally } from './tally.ts';
 
 /** The oldest item comes first in all lists. */
@@ -67,7 +66,7 @@ export function* findingShortage(
   tally: Readonly<Tally>,
   covers: Covers,
   nowMs: number,
-  listed?: ListedService,
+  listed?: ListedIds,
 ): Sliced<Shortage> {
   const superseded = findSupersededIds(listed);
   const unhealthy = superseded.size > 0 ? tally.unhealthy.filter((id) => !superseded.has(id)) : tally.unhealthy;
@@ -116,7 +115,7 @@ export function* findingShortage(
  */
 function* findingFailedSurplus(
   roster: Roster,
-  listed: ListedService,
+  listed: ListedIds,
   failures: readonly Vacancy[],
   spare: readonly string[],
 ): Sliced<Vacancy[]> {

@@ -2,16 +2,23 @@ import { append } from '../../../shared/base/groups.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
 import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
+import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import type { Row } from '../../../state/registry/catalog/rows.ts';
 
 /** Maps each id that does not count to the id that stands for its process. */
 export type SurplusIds = ReadonlyMap<string, string>;
 
+/** The instances of a service, as the catalog lists them now or has listed them earlier. */
+export interface ListedIds extends Pick<ListedService, 'size' | 'revision' | 'draining'> {
+  headers(): Iterable<InstanceHeader>;
+  headerOf(id: string): InstanceHeader | undefined;
+  profiles(): Iterable<Pick<InstanceHeader['registration'], 'permanent'>>;
+}
+
 const none: SurplusIds = new Map();
 
 /** Each change of a service raises its revision, except for a removal, which lowers its size. */
-const cache = new WeakMap<ListedService, { revision: number; size: number; ids: SurplusIds }>();
+const cache = new WeakMap<ListedIds, { revision: number; size: number; ids: SurplusIds }>();
 
 /** Returns the ids that the guard of drains does not count, because another id stands for the same process. */
 export function findSurplusIds(service: ListedService | undefined): SurplusIds {
@@ -22,29 +29,29 @@ export function findSurplusIds(service: ListedService | undefined): SurplusIds {
 export const maxGroupedIds = 2_000;
 
 /** Returns the ids that no report counts, because another id stands for the same process. */
-export function findEarlierIds(service: ListedService | undefined): SurplusIds {
+export function findEarlierIds(service: ListedIds | undefined): SurplusIds {
   const isGrouped = service && service.size > 1 && service.size <= maxGroupedIds && canHaveSurplusIds(service);
   return isGrouped ? groupIds(service) : none;
 }
 
-export function canHaveSurplusIds(service: ListedService): boolean {
+export function canHaveSurplusIds(service: ListedIds): boolean {
   for (const { permanent } of service.profiles()) if (permanent) return true;
   return false;
 }
 
 /** Works like `findSurplusIds` for any service. It reads the address of every instance, once for each revision. */
-export function groupIds(service: ListedService): SurplusIds {
+export function groupIds(service: ListedIds): SurplusIds {
   const { revision, size } = service;
   const known = cache.get(service);
   if (known?.revision === revision && known.size === size) return known.ids;
-  const byEnvironment = new Map<string, Row[]>();
+  const byEnvironment = new Map<string, InstanceHeader[]>();
   for (const row of service.headers()) append(byEnvironment, environmentOf(row), row);
   const ids = new Map<string, string>();
   for (const process of [...byEnvironment.values()].flatMap((rows) => findRepeatedProcesses(rows))) {
     const counted =
       process.find((row) => standingOf(row).countsTowardsMinimum) ??
       process.find((row) => standingOf(row).serves) ??
-      (process[0] as Row);
+      (process[0] as InstanceHeader);
     for (const row of process) if (row !== counted) ids.set(row.registration.id, counted.registration.id);
   }
   cache.set(service, { revision, size, ids: ids.size > 0 ? ids : none });

@@ -7,9 +7,10 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { finding } from '../../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
+import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { dependenciesOf, type FailedDependency } from './dependencies.ts';
-import { environmentOf, isUnplanned, type Loss, latestMsOf, nameOf } from './losses.ts';
+import { environmentOf, idOf, isUnplanned, type Loss, latestMsOf, nameOf } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { togetherMs } from './surroundings.ts';
 import type { Span } from './timeline.ts';
@@ -21,9 +22,22 @@ export interface Suspect {
   exposes(span: Span): boolean;
 }
 
-export function ofRelease(loss: Loss, release: RegistryEvent, dependents: ReadonlySet<string>): Suspect {
+export function ofRelease(
+  { loss, timeline }: Outage,
+  release: RegistryEvent,
+  dependents: ReadonlySet<string>,
+): Suspect {
   const { name, version } = loss.instance.registration;
-  const lifeMs = latestMsOf(loss) - Math.max(loss.instance.registeredAtMs, release.atMs);
+  const failedMs = latestMsOf(loss);
+  // A safe restart begins a new process, even if the instance keeps its registration.
+  const restart = timeline.losses.findLast(
+    ({ kind, instance, event }) =>
+      kind === 'drain' &&
+      idOf(instance) === idOf(loss.instance) &&
+      (event?.atMs ?? failedMs) < failedMs &&
+      holdersOf(instance.maintenance).includes('restart'),
+  );
+  const lifeMs = failedMs - Math.max(loss.instance.registeredAtMs, release.atMs, restart?.event?.atMs ?? 0);
   return {
     reaches: ({ instance: { registration: other } }) =>
       other.name === name ? other.version === version : dependents.has(other.name),

@@ -51,7 +51,6 @@ import { explainingNoOutage } from './no-outage.ts';
 import { explainingNode, summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
-import { countProcessesAt } from './past-rosters.ts';
 import { type Account, answerPresent, type Draft, focusing, type Present, toStatements } from './present.ts';
 import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
@@ -279,7 +278,7 @@ async function explainPast(sources: Sources, inquiry: Inquiry): Promise<Draft> {
     ? await explainOutage(sources, inquiry, investigation, outage)
     : await reader.run(explainingNoOutage(sources, inquiry, investigation));
   const { period, history, guesses = [], ...found } = account;
-  const { serving, usual } = countProcessesAt(past, inquiry.revision, timeline);
+  const { serving, usual } = timeline.census;
   const count = `${usual > serving ? `${serving} of ` : ''}${counted(Math.max(usual, serving), 'instance')}`;
   // Only the last failure of each caller is kept. It counts here even if it still raises an alarm.
   const calls = sources.calls && { ...sources.calls, nowMs: Number.POSITIVE_INFINITY };
@@ -400,7 +399,8 @@ async function findCauses(sources: Sources, outage: Outage, facts: Story['facts'
     (await isLikely(
       ofDependency(loss, root, await reader.run(findingDependents(sources, root.service, loss, around.failures))),
     ));
-  const isOfRelease = loss.release && !isOwn && !silence && (await isLikely(ofRelease(loss, loss.release, dependents)));
+  const isOfRelease =
+    loss.release && !isOwn && !silence && (await isLikely(ofRelease(outage, loss.release, dependents)));
   const guesses: Guesses = {
     service: nameOf(loss),
     earliestMs: earliestMsOf(loss),

@@ -22,7 +22,7 @@ import {
   type Moment,
   probedMsOf,
 } from './losses.ts';
-import { counting, type ServicePast } from './past-rosters.ts';
+import type { ServicePast } from './past-rosters.ts';
 import { type Downtime, hasLeft, shortlyMs, Timeline } from './timeline.ts';
 
 /** People give times in whole seconds, so an outage that began within the given second counts. */
@@ -79,7 +79,7 @@ export function* findingOutage(facts: ReachFacts, past: ServicePast, question: O
   const { environment, isForDependent, atMs, nowMs, rosters } = question;
   function* findingAmong(covers: Covers, selected: Environment | undefined): Sliced<FoundOutage> {
     const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
-    if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);
+    if (rosters) timeline.census = yield* timeline.counting(rosters, nowMs);
     const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs, isForDependent);
     return { environment: selected, timeline, outage: found && { ...found, timeline } };
   }

@@ -2,17 +2,16 @@
 
 import type { Sliced } from '../../../shared/base/slices.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
-import { isServing } from '../../../shared/replicated/conditions.ts';
-import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
+import { standingOf } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
-import { isRemoval } from '../../roster/observations.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
+import { isTerminating } from '../../roster/observations.ts';
 import type { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import type { PastListing } from '../past-listing.ts';
 import type { Covers } from '../subject.ts';
 import { findingShortage, type Shortage } from '../verdict/shortage.ts';
-import { maxGroupedIds } from '../verdict/surplus-ids.ts';
-import { emptyTally } from '../verdict/tally.ts';
+import { emptyTally, type Tally } from '../verdict/tally.ts';
 import type { Moment } from './losses.ts';
 
 /** The known past of one service. */
@@ -58,15 +57,31 @@ export function* stepsOf(replay: Replay, past: ServicePast): Iterable<Moment> {
 
 export type Census = Pick<Shortage, 'vacancies' | 'alarming' | 'usual'> & { readonly serving: number };
 
-/** Reads the rosters as the verdict does. `serving` is the number of serving instances in the covered environments. */
-export function* counting(rosters: readonly Roster[], covers: Covers, serving: number, unseen = 0): Sliced<Census> {
+/** What a replay knows about the instances of a service at one time. */
+interface Listed {
+  readonly covers: Covers;
+  /** The number of serving ids in the covered environments. It includes `unseen`. */
+  readonly serving: number;
+  readonly unseen: number;
+  readonly listing: PastListing | undefined;
+  readonly atMs: number;
+}
+
+/** Reads the rosters as the verdict does, and so counts processes. */
+export function* counting(rosters: readonly Roster[], listed: Listed): Sliced<Census> {
+  const { covers, unseen, atMs } = listed;
+  const listing = listed.listing?.hasEarlierIds ? listed.listing : undefined;
+  const serving = listed.serving - (listing?.countRepeats(covers) ?? 0);
   let census: Census = { serving, usual: serving, vacancies: [], alarming: [] };
   for (const roster of rosters) {
-    const tally = { ...emptyTally(), serving: Math.min(serving, roster.serving + unseen) };
-    const { vacancies, alarming, usual } = yield* findingShortage(roster, tally, covers, 0);
+    if (roster.isAtRest) continue;
+    const coversOwn: Covers = (each) => covers(each) && (each ?? assumedEnvironment) === roster.environment;
+    const ids = Math.min(listed.serving, roster.serving + unseen);
+    const tally = listing ? tallyOf(listing, coversOwn) : { ...emptyTally(), serving: ids };
+    const { vacancies, alarming, usual } = yield* findingShortage(roster, tally, coversOwn, atMs, listing);
     census = {
       serving,
-      usual: census.usual + Math.max(0, usual - tally.serving),
+      usual: census.usual + Math.max(0, usual - tally.serving + tally.repeats),
       vacancies: census.vacancies.concat(vacancies),
       alarming: census.alarming.concat(alarming),
     };
@@ -74,24 +89,14 @@ export function* counting(rosters: readonly Roster[], covers: Covers, serving: n
   return census;
 }
 
-/** Returns the counts of a timeline's census in processes, of which one can have had several ids at that revision. */
-export function countProcessesAt(
-  { initial, events }: ServicePast,
-  revision: number,
-  { census, covers }: { readonly census: Census; readonly covers: Covers },
-): Pick<Census, 'serving' | 'usual'> {
-  const listed = new Map(initial.map((each) => [each.registration.id, each]));
-  for (const event of events.filter((each) => each.revision <= revision)) {
-    if (isRemoval(event)) listed.delete(event.instance.registration.id);
-    else listed.set(event.instance.registration.id, event.instance);
+/** Returns the part of a tally that `findingShortage` reads. */
+function tallyOf(listing: PastListing, covers: Covers): Tally {
+  const tally = { ...emptyTally(), repeats: listing.countRepeats(covers) };
+  for (const instance of listing.headers()) {
+    if (!covers(instance.registration.metadata.environment)) continue;
+    const { serves, hasFailed } = standingOf(instance);
+    if (serves) tally.serving++;
+    else if (hasFailed && !isTerminating(instance)) tally.unhealthy.push(instance.registration.id);
   }
-  const own = [...listed.values()].filter(({ registration }) => covers(registration.metadata.environment));
-  const vacant = new Set(census.vacancies.map(({ of }) => of.id));
-  let { serving, usual } = census;
-  for (const ids of own.length <= maxGroupedIds ? findRepeatedProcesses(own) : []) {
-    const servingIds = ids.filter((each) => isServing(each)).length;
-    serving -= Math.max(0, servingIds - 1);
-    usual -= Math.max(0, servingIds + ids.filter(({ registration }) => vacant.has(registration.id)).length - 1);
-  }
-  return { serving, usual: Math.max(serving, usual) };
+  return tally;
 }

@@ -7,6 +7,7 @@ import { isFlapping } from '../../roster/crash-loops.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
+import { listingOf, type PastListing } from '../past-listing.ts';
 import type { Covers } from '../subject.ts';
 import {
   changesVersion,
@@ -63,7 +64,7 @@ export class Timeline {
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
   latest: Instance | undefined;
   readonly covers: Covers;
-  /** The number of instances that serve after the events that were replayed. */
+  /** The number of ids that serve after the events that were replayed. */
   serving = 0;
   readonly #open = new Map<string, Loss>();
   readonly #last = new Map<string, Loss>();
@@ -71,6 +72,8 @@ export class Timeline {
   readonly #openSpans = new Map<string, Span>();
   readonly #replay = new Replay();
   readonly #past: ServicePast;
+  /** It is absent if some instances are unknown, so that each id counts. */
+  #listing: PastListing | undefined;
   readonly #instancesOfVersion = new Map<string, number>();
   /** A release stays suspect while its instances keep failing. */
   readonly #suspects = new Map<string, { readonly release: RegistryEvent; untilMs: number }>();
@@ -88,6 +91,7 @@ export class Timeline {
     const { service, events, initial, unseen, untilMs } = this.#past;
     yield* this.#replay.beginning(service, initial, events[0]?.atMs ?? untilMs);
     this.serving = unseen;
+    this.#listing = unseen > 0 ? undefined : listingOf(initial, initial.length);
     for (const instance of initial) {
       if (slice.isOver()) yield;
       if (!this.includes(instance)) continue;
@@ -100,7 +104,7 @@ export class Timeline {
     }
     const loss = this.losses.at(-1);
     if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
-    this.census = yield* this.#readingRosters({ atMs: 0, revision: 0 });
+    this.census = yield* this.#readingRosters({ atMs: events[0]?.atMs ?? untilMs, revision: 0 });
     yield* this.#following(askedMs);
     return this;
   }
@@ -108,7 +112,7 @@ export class Timeline {
   *#following(askedMs: number): Sliced<void> {
     let [taken, skipped] = [0, 0];
     for (const step of stepsOf(this.#replay, this.#past)) {
-      const { size } = this.#open;
+      const size = this.#listing?.hasEarlierIds ? this.#listing.size : this.#open.size;
       if (slice.isOver(1 + size / manyVacancies)) yield;
       if (step.instance) {
         this.#apply(step);
@@ -127,8 +131,13 @@ export class Timeline {
     return this.#replay.rosters.of(this.#past.service);
   }
 
+  /** Reads rosters beside the instances that are listed after the events that were replayed. */
+  counting(rosters: readonly Roster[], atMs: number, unseen = 0): Sliced<Census> {
+    return counting(rosters, { covers: this.covers, serving: this.serving, unseen, listing: this.#listing, atMs });
+  }
+
   *#readingRosters(now: Moment): Sliced<Census> {
-    const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
+    const census = yield* this.counting(this.#rosters, now.atMs, this.#past.unseen);
     for (const series of this.#rosters.flatMap(({ failureSeries }) => failureSeries))
       if (isFlapping(series) && this.covers(series.environment))
         this.loops.set(series.sinceMs, series.failures.at(-1)?.atMs ?? 0);
@@ -170,6 +179,7 @@ export class Timeline {
 
   #apply(event: RegistryEvent): void {
     const { instance } = event;
+    this.#listing?.set(instance.registration.id, isRemoval(event) ? null : instance);
     const before = event.previous && this.includes(event.previous) ? event.previous : null;
     const isIncluded = this.includes(instance);
     if (!before && !isIncluded) return;

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
+import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
 import { writeReason } from '../../../../src/shared/replicated/causes/recorded-reasons.ts';
@@ -29,6 +31,10 @@ class Programs extends Stage {
     const added = { ...plain, checks, compat, permanent: true } as const;
     this.apply({ type: 'register', registration: added, validateDependencies: false });
     this.#ids.set(host, [...this.#idsOn(host), body.id]);
+    this.check(host, status);
+  }
+
+  check(host: number, status: 'passing' | 'critical'): void {
     for (const id of this.#idsOn(host)) this.report(`web/${id}`, status);
   }
 
@@ -131,4 +137,38 @@ test.each(replacements)('one new id takes the place of all ids that it replaces:
         programs.launch(1, 'critical');
         expect(programs.verdict(), variant).toMatchObject({ state: 'degraded', serving: 1, served_before: 2 });
       }
+});
+
+/** The process of the first host gets a second id, and then the process of the other host fails. */
+function failBesideSecondId(programs: Programs): string {
+  for (const host of [0, 1]) programs.launch(host);
+  programs.wait(1_000);
+  programs.launch(0);
+  programs.wait(30);
+  programs.check(1, 'critical');
+  return programs.now;
+}
+
+test('why dates the outage of a process beside the second id of another one', async () => {
+  const programs = new Programs();
+  const began_at = failBesideSecondId(programs);
+  programs.wait(25);
+  const at = programs.now;
+  expect(await programs.why('web')).toMatchObject({ began_at });
+  programs.wait(25);
+  programs.check(1, 'passing');
+  expect(await programs.why('web')).toMatchObject({ began_at, ended_at: programs.now });
+  expect((await programs.why('web', { at })).summary).toContain('At that time, 1 of 2 instances was serving.');
+});
+
+test('up_history counts processes', () => {
+  const programs = new Programs();
+  const startedAt = programs.now;
+  const failedAt = failBesideSecondId(programs);
+  const { catalog, position, rosters } = programs.state;
+  const { problems } = inOneGo(makingOverview(catalog, position, programs.history.recent, { rosters })).value;
+  expect(problems[0]?.up_history.slice(-2)).toEqual([
+    { at: startedAt, up: 2 },
+    { at: failedAt, up: 1 },
+  ]);
 });

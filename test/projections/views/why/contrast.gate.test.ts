@@ -74,6 +74,20 @@ describe('a release', () => {
     await expectCleared('crash', /Version 2.0.0 was deployed/);
   });
 
+  test('is cleared by a survivor of a second restart, whose process is as old as that of the others', async () => {
+    release('2.0.0');
+    stage.wait(100);
+    for (const id of 'abc') {
+      stage.apply({ type: 'set-maintenance', name: 'web', id, draining: true, restart: true });
+      stage.apply({ type: 'set-maintenance', name: 'web', id, draining: false, restart: true });
+    }
+    stage.wait(30);
+    crash('ab');
+    expect((await stage.why('web')).cause).toBe('release');
+    stage.wait(90);
+    await expectCleared('crash', /Version 2.0.0 was deployed/);
+  });
+
   test('is no suspect if it is a rollback to a release candidate', async () => {
     for (const version of ['2.0.0-rc.1', '2.0.0', '2.0.0-rc.1']) release(version);
     crash('abc');
