@@ -6,7 +6,6 @@ import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
 import { cut, cutName, failingCheckOf, listOf, type ToolOutput } from './results.ts';
 
@@ -22,7 +21,7 @@ export function changeOf(change: PastChange): ToolOutput {
     service: record.name,
     node: cutName(drainedNodeOf(record)),
     ...(instances > 1 ? { instances } : { id: record.id, region: cutName(record.metadata.region) }),
-    environment: isPreview(record.metadata.environment) ? record.metadata.environment : undefined,
+    environment: record.metadata.environment,
     status: record.status,
     version: cutName(record.version),
     previous_version: cutName(before?.version),

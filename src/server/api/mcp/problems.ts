@@ -1,7 +1,7 @@
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
-import type { Consistency } from '../../../shared/model/service.ts';
+import type { Consistency, ReportQuery } from '../../../shared/model/service.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { McpReader } from './reader.ts';
@@ -16,11 +16,15 @@ const cutText = ({ text }: { readonly text: string }) => cut(text, maxNoteCharac
 const maxFactsOfKind = 2;
 
 /**
- * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
+ * Returns the fields of `cluster_status` that count the processes and name the services with a problem, with the worst first.
  * @param consistency `stale` lets a member without a leader report what it knew last
  */
-export async function readProblems(reader: McpReader, consistency: Consistency): Promise<ToolOutput> {
-  const { value } = await reader.run(operations.overview, undefined, { consistency });
+export async function readProblems(
+  reader: McpReader,
+  consistency: Consistency,
+  query: ReportQuery = {},
+): Promise<ToolOutput> {
+  const { value } = await reader.run(operations.overview, query, { consistency });
   const problems = value.problems.slice(0, maxItems);
   const names = problems.map(({ service }) => service);
   const isStale = consistency === 'stale';
@@ -34,6 +38,7 @@ export async function readProblems(reader: McpReader, consistency: Consistency):
     omitted > 0 && 'list_services names all services with a problem.',
   ].filter(Boolean);
   return {
+    instances: { up: value.instances_up, unhealthy: value.instances_unhealthy, unknown: value.instances_unknown },
     problems: problems.map((problem) => problemOf(problem, owners?.get(problem.service))),
     ...(omitted > 0 && { problems_omitted: omitted }),
     ...(regions.length > 0 && { failed_regions: regions }),

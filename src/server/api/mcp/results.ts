@@ -7,6 +7,7 @@ import semver from 'semver';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { McpTool } from '../../../shared/model/checks/mcp-findings.ts';
 import { isNotChecked, noneDeclared } from '../../../shared/model/checks/not-checked.ts';
+import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
 import type { WatchedRecord } from '../../../shared/model/results.ts';
 import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import type { InstanceRecord, Metadata } from '../../../shared/replicated/records.ts';
@@ -117,7 +118,7 @@ export function matchOf(record: InstanceRecord, task: string): ToolOutput {
 /** Counts the instances of each version, with the newest version first. The counts show how far a rollout has come. */
 export function versionsOf(instances: readonly InstanceRecord[]): ToolOutput {
   const counts = new Map<string, { instances: number; instances_up: number }>();
-  for (const instance of instances) {
+  for (const instance of oneOfEachProcess(instances)) {
     const { version } = instance;
     const count = counts.get(version) ?? { instances: 0, instances_up: 0 };
     count.instances++;
@@ -139,7 +140,7 @@ function instanceFields(instances: readonly InstanceRecord[]): ToolOutput {
   const failing = leadersFirst.filter((each) => !isServing(each));
   const placesOfUp = maxInstances - Math.min(failing.length, maxInstances / 2);
   const ordered = [...up.slice(0, placesOfUp), ...failing, ...up.slice(placesOfUp)];
-  return { instances_up: up.length, ...listOf('instances', ordered, instanceOf, maxInstances) };
+  return { instances_up: oneOfEachProcess(up).length, ...listOf('instances', ordered, instanceOf, maxInstances) };
 }
 
 /** @param instances sorted with the healthy instances first */

@@ -160,9 +160,14 @@ export const tools: readonly AgentTool[] = [
   tool(
     'what_breaks',
     'Lists the services that depend on a service, directly or through others, with their owners. They may fail if it stops.',
-    { service },
-    async (reader, { service: name }) => {
-      const graph = await readGraphWith(reader, name, 'dependents');
+    { service, environment },
+    async (reader, { service: name, environment }) => {
+      const graph = await readGraphWith(
+        reader,
+        name,
+        'dependents',
+        environment ?? (await findMainEnvironment(reader, name)),
+      );
       const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependents', true), reader);
       const own = graph.services.find((each) => each.name === name);
       if (!own && found.length === 0) throw await notRegistered(reader, name);
@@ -197,13 +202,15 @@ export const tools: readonly AgentTool[] = [
     {
       since: ageOrTime,
       service: service.optional(),
+      environment,
       datacenter: datacenter.describe('Name of another region, or all'),
       before: querySchemas.before.optional().describe('For older changes: next_before of the previous result'),
     },
-    async (reader, { since, service: name, before, datacenter }) => {
+    async (reader, { since, service: name, environment, before, datacenter }) => {
       const query = {
         since: since && parseTime('since', since),
         services: name ? [name] : undefined,
+        environment,
         datacenter,
         before: before || undefined,
       };
@@ -239,12 +246,12 @@ export const tools: readonly AgentTool[] = [
   tool(
     'cluster_status',
     'Names the services that are down or have another problem, worst first, with their owners. Also says whether the registry itself works. Use it to see what is wrong, or if other tools fail.',
-    {},
-    async (reader) => {
+    { environment },
+    async (reader, query) => {
       const { leader, failures_tolerated, advice, members } = await reader.run(operations.status, undefined);
       const health = await reader.run(operations.health, undefined);
       const problems = await unlessUnavailable(
-        readProblems(reader, health.status === 'healthy' ? 'linearizable' : 'stale'),
+        readProblems(reader, health.status === 'healthy' ? 'linearizable' : 'stale', query),
       );
       return {
         status: health.status,
@@ -295,24 +302,31 @@ export async function readService(
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 
-/** Reads the relations of a service in the environment that the agent has named, or else in production or its only one. */
+/** Returns the named environment if the service runs there, or else production or the service's only environment. */
+async function findMainEnvironment(
+  reader: McpReader,
+  service: string,
+  named?: string,
+): Promise<Environment | undefined> {
+  const verdict = (await summariesOf(reader, [service])).get(service)?.verdict;
+  const own = (verdict ? verdictsOf(verdict) : []).map(({ environment = assumedEnvironment }) => environment);
+  return [named, assumedEnvironment].find((each): each is Environment => own.includes(each as Environment)) ?? own[0];
+}
+
 async function readGraphWith(
   reader: McpReader,
   service: string,
   direction: Relations['direction'],
-  named?: string,
+  environment: Environment | undefined,
 ): Promise<DependencyGraph> {
   const around = { service, direction, transitive: true };
-  const verdict = (await summariesOf(reader, [service])).get(service)?.verdict;
-  const own = (verdict ? verdictsOf(verdict) : []).map(({ environment = assumedEnvironment }) => environment);
-  const environment = [named, assumedEnvironment].find((each) => own.includes(each as Environment)) ?? own[0];
   const { value } = await reader.run(operations.dependencies, { environment, around });
   return processScheduler.inSlices(omittingPreviews(value), reader);
 }
 
 /** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
 async function readDependencies(reader: McpReader, name: string, environment?: string): Promise<ToolOutput> {
-  const graph = await readGraphWith(reader, name, 'dependencies', environment);
+  const graph = await readGraphWith(reader, name, 'dependencies', await findMainEnvironment(reader, name, environment));
   const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
   const direct = found.filter((each) => each.direct).slice(0, maxItems);
   const notChecked = direct.flatMap((each) => (each.verdict?.not_checked ? each.name : []));
