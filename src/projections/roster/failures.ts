@@ -53,6 +53,12 @@ export function failingCheckOf(instance: Instance) {
   return check && state && { ...check, ...state };
 }
 
+/** Returns the kind of an instance's failing check, such as `h2ping`. For a host agent's check, it is what the agent runs. */
+export function kindOfFailingCheck(instance: Instance): string | undefined {
+  const [{ checks = [], compat }, failing] = [instance.registration, failingCheckOf(instance)];
+  return compat?.consul.checks[checks.findIndex(({ id }) => id === failing?.id)]?.kind ?? failing?.type;
+}
+
 /** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
 export function failedNodeOf(instance: Instance): string | undefined {
   const { registration } = instance;

@@ -12,9 +12,9 @@ import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { Covers } from './subject.ts';
 import { countsAmong, covering, environmentsOf } from './subject.ts';
+import { findEarlierRows } from './verdict/counted-once.ts';
 import { isOutsideProduction } from './verdict/needs.ts';
 import { mayLackChecks } from './verdict/not-checked.ts';
-import { findEarlierIds } from './verdict/surplus-ids.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 /** The numbers of processes. `notChecked` counts the serving ones that nothing checks. */
 export type Counts = Record<Status | 'serving' | 'notChecked', number>;
@@ -126,9 +126,6 @@ export function* countingAmong(service: ListedService | undefined, covers: Cover
     counts.serving += tally.serving - tally.repeats;
     counts.notChecked += tally.notChecked;
   }
-  for (const id of findEarlierIds(service).keys()) {
-    const row = service.headerOf(id);
-    if (row && covers(row.registration.metadata.environment)) counts[row.status]--;
-  }
+  for (const { status } of findEarlierRows(service, covers)) counts[status]--;
   return counts;
 }

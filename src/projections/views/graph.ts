@@ -8,6 +8,7 @@ import type { Position } from '../../state/registry/command-executor.ts';
 import { findingDependentsAmong } from './dependents.ts';
 import { listingPreviews } from './previews.ts';
 import { covering, environmentOfVerdict, listedAmong, nodeAmong, selectVerdict } from './subject.ts';
+import { findEarlierRows, nodeWithout } from './verdict/counted-once.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
 
 /**
@@ -58,11 +59,18 @@ class NodeFinder {
   *findingNode(node: ServiceNode): Sliced<ServiceNode | undefined> {
     const { catalog, environment } = this.#records;
     const whole = yield* this.#verdicts.judging(node.name);
-    if (!environment) return { ...node, verdict: whole };
+    if (!environment)
+      return {
+        ...nodeWithout(
+          node,
+          findEarlierRows(catalog.service(node.name), () => true),
+        ),
+        verdict: whole,
+      };
     const verdict = selectVerdict(whole, environment);
     const covers = covering(verdict.state === 'stopped' ? environment : environmentOfVerdict(verdict));
     const listed = listedAmong(catalog.service(node.name), covers);
-    return listed && { ...nodeAmong(listed, covers), verdict };
+    return listed && { ...nodeWithout(nodeAmong(listed, covers), findEarlierRows(listed, covers)), verdict };
   }
 
   *judgingMissing(name: string): Sliced<Verdict> {

@@ -22,6 +22,7 @@ import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { lapseMs } from '../roster/roster.ts';
 import { type Census, takingCensus } from './census.ts';
 import { covering, nodeAmong } from './subject.ts';
+import { findEarlierRows, nodeWithout } from './verdict/counted-once.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
 import { beyondPreviews } from './verdict/needs.ts';
 import { counted } from './why/sentences.ts';
@@ -59,8 +60,9 @@ export function* listingPreviews(
     const verdict = yield* verdicts.judging(service.name);
     yield* notingOldest(service, oldestMs);
     for (const environment of service.environments.filter(isPreview)) {
+      const covers = covering(environment);
       append(nodes, environment, {
-        ...nodeAmong(service, covering(environment)),
+        ...nodeWithout(nodeAmong(service, covers), findEarlierRows(service, covers)),
         verdict: verdictIn(verdict, environment),
       });
       if (slice.isOver(service.size)) yield;

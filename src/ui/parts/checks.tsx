@@ -1,6 +1,7 @@
 import { silentNodeOf } from '../../shared/model/nodes/node-problems.ts';
 import { silenceText } from '../../shared/replicated/causes/recorded-reasons.ts';
 import type { CheckRecord, CheckStatus } from '../../shared/replicated/checks/checks.ts';
+import { isGeneratedId } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 
 type Checked = Pick<InstanceRecord, 'checks'>;
@@ -27,7 +28,7 @@ interface CheckTextProps {
 
 /**
  * Describes a check, for example as "check http fails: HTTP 503". The id and the output are isolated with <bdi>,
- * because they can contain a character that reverses all text after it.
+ * because they can contain a character that reverses all text after it. A generated id tells the reader nothing, so it is omitted.
  */
 export function CheckText({ check, of, isPast = false }: CheckTextProps) {
   const node = silentNodeOf({ ...of, checks: [check] });
@@ -35,7 +36,14 @@ export function CheckText({ check, of, isPast = false }: CheckTextProps) {
   const { id, status, output } = check;
   return (
     <>
-      check <bdi>{id}</bdi> {isPast && status === 'critical' ? 'failed' : verbs[status]}
+      check
+      {!isGeneratedId(id) && (
+        <>
+          {' '}
+          <bdi>{id}</bdi>
+        </>
+      )}{' '}
+      {isPast && status === 'critical' ? 'failed' : verbs[status]}
       {output && ': '}
       <bdi>{output}</bdi>
     </>

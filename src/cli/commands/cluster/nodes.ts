@@ -1,7 +1,10 @@
 import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { append } from '../../../shared/base/groups.ts';
 import { allNodes, type NodeRecord, nodeOfRecord } from '../../../shared/model/nodes/node-records.ts';
+import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
 import { refusedNames, refusedServicesOf } from '../../../shared/model/nodes/refused-services.ts';
 import { nodeNameOf, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
@@ -68,12 +71,12 @@ async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]>
     return node ? [{ ...node, ...(refused.length > 0 && { refused }), draining: record.draining === true }] : [];
   });
   if (nodes.length === 0) return [];
-  const counts = new Map<string | undefined, number>();
+  const hosted = new Map<string, InstanceRecord[]>();
   for await (const record of client.instances()) {
     const node = nodeNameOf(record);
-    if (!standsForNodes(record.name)) counts.set(node, (counts.get(node) ?? 0) + 1);
+    if (node !== undefined && !standsForNodes(record.name)) append(hosted, node, record);
   }
   return nodes
-    .map(({ isSilent: _, ...node }) => ({ ...node, services: counts.get(node.name) ?? 0 }))
+    .map(({ isSilent: _, ...node }) => ({ ...node, services: oneOfEachProcess(hosted.get(node.name) ?? []).length }))
     .sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }));
 }

@@ -8,11 +8,13 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../../shared/model/drains/drained-instance.ts';
 import { hiddenIn, isWithin, type Placed, reachOf } from '../../../shared/model/selector/reach.ts';
+import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { type EnvironmentVerdict, type Verdict, verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import type { CatalogSummary } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
@@ -26,6 +28,7 @@ import { covering, selectVerdict } from '../subject.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
+import { findEarlierRows, summaryWithout } from './counted-once.ts';
 import { failureOf, shownFailure } from './failure.ts';
 import type { LostDependents } from './needs.ts';
 import {
@@ -74,18 +77,20 @@ interface Subject {
 const worstFirst = Object.keys(verdictStates);
 
 /** Returns the given summaries of services, each with its verdict. An environment limits their dependents too. */
-export function* addingVerdicts<T extends { readonly name: string; readonly dependents: number }>(
+export function* addingVerdicts(
   records: Records,
-  services: readonly T[],
+  services: readonly CatalogSummary[],
   environment?: string,
-): Sliced<readonly (T & { readonly verdict: Verdict })[]> {
+): Sliced<readonly ServiceSummary[]> {
   const verdicts = new Verdicts(records);
-  const judged: (T & { readonly verdict: Verdict })[] = [];
-  for (const service of services) {
+  const judged: ServiceSummary[] = [];
+  const own = environment as Environment | undefined;
+  const covers = own ? covering(own) : () => true;
+  for (const ofIds of services) {
+    const service = summaryWithout(ofIds, findEarlierRows(records.catalog.service(ofIds.name), covers));
     const whole = yield* verdicts.judging(service.name);
-    if (environment) {
-      const own = environment as Environment;
-      const { length } = yield* findingDependentsAmong(records.catalog, service.name, covering(own));
+    if (own) {
+      const { length } = yield* findingDependentsAmong(records.catalog, service.name, covers);
       judged.push({ ...service, dependents: length, verdict: selectVerdict(whole, own) });
     } else judged.push({ ...service, verdict: whole });
     if (slice.isOver()) yield;

@@ -15,6 +15,7 @@ import { maxNames } from '../verdict/call-texts.ts';
 import type { Change } from './changes.ts';
 import type { Sources } from './investigation.ts';
 import { environmentOf, idOf } from './losses.ts';
+import { countOccasions } from './occasions.ts';
 import { type Problem, RelatedChanges } from './related-changes.ts';
 import { distinct, labelOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
@@ -144,6 +145,7 @@ function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
   const labels = distinct(instances.map((each) => (isOfNodes && nodeNameOf(each.registration)) || labelOf(each)));
   const names =
     labels.length > maxLabels ? `${labels.length} ${isOfNodes ? 'nodes' : 'instances'}` : formatList(labels);
+  const times = countOccasions(group.map((change) => change.event));
   const isShared = (field: 'before' | 'after') => first[field] && group.every((each) => each[field] === first[field]);
   const words = kind === 'address' && !isShared('after') ? 'got new addresses' : first.words;
   const actors = [...new Set(group.flatMap((change) => (isRequested(change) && change.event.actor) || []))].slice(
@@ -159,7 +161,7 @@ function toRow(group: readonly Change[], query: TableQuery): RecordedChange {
     ...(isShared('before') && { before: first.before }),
     ...(isShared('after') && { after: first.after }),
     ...(actors.length > 0 && { actors }),
-    text: `${names} ${words}${group.length > labels.length ? `, ${group.length} times in all` : ''}`,
+    text: `${names} ${words}${times > labels.length ? `, ${times} times in all` : ''}`,
   };
 }
 

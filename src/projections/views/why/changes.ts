@@ -9,11 +9,11 @@ import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
-import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
+import { isGeneratedId, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
-import { failingCheckOf } from '../../roster/failures.ts';
+import { failingCheckOf, kindOfFailingCheck } from '../../roster/failures.ts';
 import { bootedHostsOf, isExpiry, isRemoval } from '../../roster/observations.ts';
 import { environmentOf } from './losses.ts';
 import { crashText, listOf, quoted } from './sentences.ts';
@@ -123,7 +123,9 @@ function describeState(instance: Instance, previous: Instance): Description | un
   if (hadFailed || !hasFailed) return undefined;
   const [{ source }, check] = [instance.registration, failingCheckOf(instance)];
   if (source !== undefined) return { kind: 'failure', words: `failed in the source ${source}` };
-  return { kind: 'failure', words: check ? `failed the check ${shortLine(check.id, 200)}` : 'missed heartbeats' };
+  if (!check) return { kind: 'failure', words: 'missed heartbeats' };
+  const name = isGeneratedId(check.id) ? kindOfFailingCheck(instance) : shortLine(check.id, 200);
+  return { kind: 'failure', words: `failed the check ${name}` };
 }
 
 function describeUpdate({ type, instance }: RegistryEvent, previous: Instance): Description | undefined {

@@ -6,11 +6,11 @@ import { isCrash, readReason } from '../../../shared/replicated/causes/recorded-
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { containerStarting, engineCheckIdOf } from '../../../shared/replicated/nodes/engine-check.ts';
-import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { instanceLabel, isGeneratedId } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
 import { hideSecrets, shownTarget } from '../../../shared/replicated/secrets.ts';
-import { failingCheckOf } from '../../roster/failures.ts';
+import { failingCheckOf, kindOfFailingCheck } from '../../roster/failures.ts';
 import { isExpiry } from '../../roster/observations.ts';
 import { continuesDrain, isSourceExpiry, type Loss } from './losses.ts';
 
@@ -112,8 +112,12 @@ function describeFailedCheck({ instance, event }: Pick<Loss, 'instance' | 'event
     if (!output) return phrase`the container of ${subject} had not been reported as ready yet`;
   }
   const result = output && ` with ${quoted(output)}`;
-  if (nodeNameOf(instance.registration) !== undefined)
-    return phrase`the check ${shortLine(id, maxQuotedCharacters)} of ${subject} failed${result}`;
+  if (nodeNameOf(instance.registration) !== undefined) {
+    const check = isGeneratedId(id)
+      ? `${kindOfFailingCheck(instance)} check`
+      : `check ${shortLine(id, maxQuotedCharacters)}`;
+    return phrase`the ${check} of ${subject} failed${result}`;
+  }
   // A check of Consul's API is critical until its first report.
   if (type === 'ttl' && !output && event?.type === 'registered')
     return phrase`${subject} had not reported its ttl check`;

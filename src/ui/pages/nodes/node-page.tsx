@@ -1,4 +1,5 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
+import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { inEnvironment, isChosen, useHistory, useOverview } from '../../live/environment.ts';
@@ -40,7 +41,7 @@ function Node({ name }: { readonly name: string }) {
     );
   }
   const instances = hosted.instances.filter((each) => !isNodeInstance(each));
-  const own = instances.filter((each) => isChosen(each.metadata));
+  const own = oneOfEachProcess(instances.filter((each) => isChosen(each.metadata)));
   const drain = overview.drained_nodes?.find((each) => each.node === name);
   const facts = [
     node.address,

@@ -81,7 +81,8 @@ export function Instances(props: InstancesProps) {
   const orderOf = (instance: InstanceRecord) =>
     shownCalls(instance, verdict) ? 0 : rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
-  const byId = useNaturalOrder(instances, instanceLabel);
+  // Instances at one address can have the same label, and each of them needs its row.
+  const byId = useNaturalOrder(instances, (instance) => `${instanceLabel(instance)} ${instance.id}`);
   const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
   const [rows, events, removed] = useHeldOrder(sorted, ({ id }) => id);
   const shown = rows.filter(({ id }, i) => i < limit || id === open);

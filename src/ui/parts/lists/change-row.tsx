@@ -6,6 +6,7 @@ import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
 import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { inEnvironment } from '../../live/environment.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';
@@ -96,10 +97,15 @@ function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>
   );
 }
 
-/** Returns "5 instances", or "5 of 8 instances" if the service has other instances that did not change. */
+/**
+ * Returns "5 instances", or "5 of 8 instances" if the service has other instances that did not change. The history has only
+ * the sum of all environments, so a page about one of them omits it.
+ */
 function instancesOf({ type, instances, service_instances: all }: PastChange): string {
   const isPart = (type === 'updated' || type === 'status') && all !== null && all > instances;
-  return isPart ? `${count(instances)} of ${count(all)} instances` : counted(instances, 'instance');
+  return isPart && !inEnvironment.value
+    ? `${count(instances)} of ${count(all)} instances`
+    : counted(instances, 'instance');
 }
 
 function What({ change }: { readonly change: PastChange }) {
