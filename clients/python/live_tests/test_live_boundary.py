@@ -1,5 +1,6 @@
 """The boundary between environments at a real member, and through a host agent in the preview ``ann-on-staging``."""
 
+import asyncio
 import os
 import unittest
 from contextlib import ExitStack
@@ -7,8 +8,9 @@ from typing import Any, Callable, List, Optional
 
 from live import await_that, await_watches, urls
 
-from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord
+from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord, ValidationError
 from chora_manifest_client.by_name.called_services import CalledServices
+from chora_manifest_client.testing import TestRegistry
 
 PREVIEW = "ann-on-staging"
 
@@ -75,3 +77,27 @@ class LiveBoundary(unittest.TestCase):
         check([])
         self.writer.expect(name, 0, environment=PREVIEW)
         check(["staging"])
+
+    def test_a_member_limits_the_reports_to_one_environment(self) -> None:
+        self.put("live-shop", "staging-qa", dependencies=["live-stock", "live-mail", "live-mock"])
+        self.put("live-shop", "production", dependencies=["live-stock", "live-tax"])
+        self.put("live-stock", "staging-qa")
+        self.put("live-mail", "production")
+        client, qa = self.writer, "staging-qa"
+        for overview in client.get_overview(environment=qa), asyncio.run(client.get_overview_async(environment=qa)):
+            self.assertEqual((overview["environment"], overview["services"], overview["instances"]), (qa, 2, 2))
+            self.assertEqual([(each["service"], each["kind"]) for each in overview["problems"]], [("live-mock", "missing")])
+        for graph in client.get_dependencies(environment=qa), asyncio.run(client.get_dependencies_async(environment=qa)):
+            self.assertEqual([each["to"] for each in graph["edges"]], ["live-mail", "live-mock", "live-stock"])
+        needs = asyncio.run(client.get_dependencies_async("live-shop", environment="prod"))["dependencies"]
+        self.assertEqual({each["name"]: each["status"] for each in needs}, {"live-stock": "missing", "live-tax": "missing"})
+        self.assertEqual(asyncio.run(client.get_dependents_async("live-mail", environment="prod"))["dependents"], [])
+        dependents = client.get_dependents("live-mail", environment=qa)["dependents"]
+        self.assertEqual([each["name"] for each in dependents], ["live-shop"])
+        with self.assertRaises(ValidationError) as refusal:
+            client.get_overview(environment="stagign")
+        self.assertEqual(refusal.exception.field, "environment")
+
+    def test_the_registry_for_tests_limits_the_reports_as_a_member_does(self) -> None:
+        self.writer = self.connect(self.stack.enter_context(TestRegistry()).url)
+        self.test_a_member_limits_the_reports_to_one_environment()

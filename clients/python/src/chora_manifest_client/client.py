@@ -380,27 +380,38 @@ class ManifestClient(SyncManifestClient):
         return await self._in_thread(functools.partial(self.search, text, limit, consistency=consistency))
 
     @overload
-    async def get_dependencies_async(self, *, consistency: Optional[str] = None) -> DependencyGraph: ...
+    async def get_dependencies_async(
+        self, *, environment: Optional[str] = None, consistency: Optional[str] = None
+    ) -> DependencyGraph: ...
 
     @overload
     async def get_dependencies_async(
-        self, name: str, *, transitive: bool = False, consistency: Optional[str] = None
+        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> ServiceDependencies: ...
 
     async def get_dependencies_async(
-        self, name: Optional[str] = None, *, transitive: bool = False, consistency: Optional[str] = None
+        self,
+        name: Optional[str] = None,
+        *,
+        transitive: bool = False,
+        environment: Optional[str] = None,
+        consistency: Optional[str] = None,
     ) -> Union[DependencyGraph, ServiceDependencies]:
         """See ``get_dependencies``."""
         if name is None:
-            return await self._in_thread(lambda: self.get_dependencies(consistency=consistency))
-        call = functools.partial(self.get_dependencies, name, transitive=transitive, consistency=consistency)
+            return await self._in_thread(lambda: self.get_dependencies(environment=environment, consistency=consistency))
+        call = functools.partial(
+            self.get_dependencies, name, transitive=transitive, environment=environment, consistency=consistency
+        )
         return await self._in_thread(call)
 
     async def get_dependents_async(
-        self, name: str, *, transitive: bool = False, consistency: Optional[str] = None
+        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> ServiceDependents:
         """See ``get_dependents``."""
-        return await self._in_thread(lambda: self.get_dependents(name, transitive=transitive, consistency=consistency))
+        return await self._in_thread(
+            lambda: self.get_dependents(name, transitive=transitive, environment=environment, consistency=consistency)
+        )
 
     async def resolve_async(
         self, names: Iterable[str], *, datacenter: Optional[str] = None, environment: Optional[str] = None
@@ -441,9 +452,9 @@ class ManifestClient(SyncManifestClient):
         """See ``health``."""
         return await self._in_thread(self.health)
 
-    async def get_overview_async(self, *, consistency: Optional[str] = None) -> Overview:
+    async def get_overview_async(self, *, environment: Optional[str] = None, consistency: Optional[str] = None) -> Overview:
         """See ``get_overview``."""
-        return await self._in_thread(lambda: self.get_overview(consistency=consistency))
+        return await self._in_thread(lambda: self.get_overview(environment=environment, consistency=consistency))
 
     async def get_watchers_async(self, name: str) -> List[WatcherRecord]:
         """See ``get_watchers``."""

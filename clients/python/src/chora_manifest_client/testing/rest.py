@@ -12,12 +12,13 @@ import uuid
 import zlib
 from dataclasses import replace
 from datetime import datetime
-from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, cast
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Set, Tuple, cast
 from urllib.parse import parse_qs, unquote, urlencode
 
 from .. import clock
 from .._version import __version__
 from ..choosing import refusal_of, unset_caller_for, used_records
+from ..reach import reached_records
 from ..records import FigureValues, OptionalFields, ServiceRecord
 from .http_calls import Call, Query, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .lock_rest import LockApi
@@ -467,8 +468,8 @@ class RestApi:
         return Reply(200, figures, {"Cache-Control": "no-store"})
 
     def _dependencies(self, call: Call) -> Reply:
-        refuse_unknown(call.query, ("consistency",))
-        services, needs = self._services()
+        refuse_unknown(call.query, ("environment", "consistency"))
+        services, needs = self._services(environment_in(call.query))
         edges = [{"from": name, "to": to} for name in sorted(needs) for to in needs[name]]
         missing = sorted({edge["to"] for edge in edges if edge["to"] not in needs})
         required = [{"name": name, "required_by": [edge["from"] for edge in edges if edge["to"] == name]} for name in missing]
@@ -503,16 +504,21 @@ class RestApi:
         return self._shown(call, search_hits(text, statuses, self.state.find(Filter()))[:limit])
 
     def _overview(self, call: Call) -> Reply:
-        refuse_unknown(call.query, ("consistency", *_POLL))
+        refuse_unknown(call.query, ("environment", "consistency", *_POLL))
+        environment = environment_in(call.query)
         self._poll(call, Filter())
-        by_name, needs = self._by_name(Filter()), self._services()[1]
-        statuses = [record["status"] for record in self.state.find(Filter())]
-        missing = {name for names in needs.values() for name in names} - set(by_name)
+        by_name = self._found_in(environment)
+        own = [each for each in self.state.find(Filter()) if environment in (None, _environment_of(each))]
+        statuses, needs = [record["status"] for record in own], _needs_of(own)
+        # Only production raises an alarm for a service that runs elsewhere.
+        listed = by_name if environment == "production" else self._by_name(Filter())
+        missing = {name for names in needs.values() for name in names} - set(listed)
         problems = problems_of(by_name, {name: _dependents(name, needs) for name in (*by_name, *missing)})
         return self._shown(call, {
-            "at": time_text(self.state.now()), "services": len(by_name), "services_missing": len(missing),
-            "instances": len(statuses), **_counts(statuses), "failed_regions": failed_regions(self.state.find(Filter())),
+            "at": time_text(self.state.now()), "services": len(needs), "services_missing": len(missing),
+            "instances": len(statuses), **_counts(statuses), "failed_regions": failed_regions(own),
             "problems": problems[:100], "problems_total": len(problems), "failures_known_since": None,
+            **({"environment": environment} if environment else {}),
         })  # fmt: skip
 
     def _why(self, call: Call) -> Reply:
@@ -522,9 +528,9 @@ class RestApi:
 
     def _related(self, call: Call, name: str, direction: str) -> Reply:
         valid_name(name)
-        refuse_unknown(call.query, ("transitive", "consistency"))
+        refuse_unknown(call.query, ("transitive", "environment", "consistency"))
         is_transitive = _is_true(call.query, "transitive")
-        services, needs = self._services()
+        services, needs = self._services(environment_in(call.query))
         following: Dict[str, List[str]] = dict(needs)
         if direction == "dependents":
             following = {}
@@ -547,17 +553,40 @@ class RestApi:
             body["ready"] = all(each["status"] == "up" for each in related)
         return self._shown(call, body)
 
-    def _services(self) -> Tuple[List[Record], Dict[str, List[str]]]:
+    def _found_in(self, environment: Optional[str]) -> Dict[str, List[Record]]:
+        """Returns the instances of each service that the callers in an environment find, or all instances."""
         by_name = self._by_name(Filter())
-        needs = {
-            name: sorted({each for record in records for each in record["metadata"].get("dependencies", [])})
-            for name, records in by_name.items()
-        }
+        if environment is None:
+            return by_name
+        found: Dict[str, List[Record]] = {}
+        for name, records in by_name.items():
+            shown = cast(List[ServiceRecord], [self.state.with_claims(record, Filter()) for record in records])
+            reached = {record["id"] for record in reached_records(shown, environment)}
+            if kept := [each for each in records if each["id"] in reached or _environment_of(each) == environment]:
+                found[name] = kept
+        return found
+
+    def _services(self, environment: Optional[str] = None) -> Tuple[List[Record], Dict[str, List[str]]]:
+        by_name = self._found_in(environment)
+        needs = _needs_of(itertools.chain.from_iterable(by_name.values()))
         counts = ("name", "status", "instances", "instances_up", "instances_unhealthy")
         services: List[Dict[str, Any]] = [
             {**_only(_summary(name, records), counts), "dependencies": needs[name]} for name, records in by_name.items()
         ]
         return services, needs
+
+
+def _environment_of(record: Record) -> str:
+    """In a report, an instance without an environment belongs to production."""
+    return str(record["metadata"].get("environment", "production"))
+
+
+def _needs_of(records: Iterable[Record]) -> Dict[str, List[str]]:
+    """Returns the sorted dependencies of each service that has one of the records."""
+    needs: Dict[str, Set[str]] = {}
+    for record in records:
+        needs.setdefault(record["name"], set()).update(record["metadata"].get("dependencies", []))
+    return {name: sorted(needed) for name, needed in needs.items()}
 
 
 def _summary(name: str, records: Sequence[Record], environment: Optional[str] = None) -> Record:
