@@ -3,7 +3,7 @@ import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf, keepsRegistration, serviceOf } from '../../state/registry/catalog/packed-events.ts';
 import { memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import { type Change, eventIn, StatusRun } from '../../state/registry/catalog/status-runs.ts';
-import { isLocalEvent, type LocalEvents } from './local-events.ts';
+import { classOf, type EventClass, type LocalEvents } from './local-events.ts';
 
 /** The state before the first event. */
 export interface HistoryStart {
@@ -30,6 +30,8 @@ export class EventHistory implements LocalEvents {
   #events: (Change | null)[] = [];
   /** The revision of the previous local event of the same service, for each element of `#events`. */
   #previous: number[] = [];
+  /** The class of each element of `#events`. The events are scattered over the heap, so a scan of them would be slow. */
+  #classes: EventClass[] = [];
   /** Revision of the latest local event of each service. */
   readonly #latestOf = new Map<string, number>();
   #lastLocalRevision = 0;
@@ -74,7 +76,9 @@ export class EventHistory implements LocalEvents {
     this.#events.push(event);
     const name = serviceOf(event);
     this.#previous.push(this.#latestOf.get(name) ?? 0);
-    if (isLocalEvent(event)) {
+    const eventClass = classOf(event);
+    this.#classes.push(eventClass);
+    if (eventClass !== 'copy') {
       this.#latestOf.set(name, event.revision);
       this.#lastLocalRevision = event.revision;
     }
@@ -85,6 +89,7 @@ export class EventHistory implements LocalEvents {
     let revision = run.firstRevision;
     for (const { name } of run.registrations) {
       this.#events.push(run);
+      this.#classes.push('notable');
       this.#previous.push(this.#latestOf.get(name) ?? 0);
       this.#latestOf.set(name, revision++);
     }
@@ -96,6 +101,7 @@ export class EventHistory implements LocalEvents {
     if (this.#forgotten <= this.#events.length / 2) return;
     this.#events = this.#events.slice(this.#forgotten);
     this.#previous = this.#previous.slice(this.#forgotten);
+    this.#classes = this.#classes.slice(this.#forgotten);
     this.#forgotten = 0;
   }
 
@@ -144,7 +150,12 @@ export class EventHistory implements LocalEvents {
 
   localAt(revision: number): RegistryEvent | null {
     const event = this.at(revision);
-    return isLocalEvent(event) ? event : null;
+    return this.classAt(revision) === 'copy' ? null : event;
+  }
+
+  classAt(revision: number): EventClass | undefined {
+    if (revision <= this.#startRevision) return undefined;
+    return this.#classes[this.#forgotten + revision - this.#startRevision - 1];
   }
 
   timeOf(revision: number): number {

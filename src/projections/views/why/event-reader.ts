@@ -29,6 +29,8 @@ export interface ReadBudget {
 
 export interface EventBatch {
   readonly events: Events;
+  /** The number of calm events that the batch omits. */
+  readonly skipped?: number;
   /** It is set at the end of a stretch of the history: the walk has returned all events as far as this time. */
   readonly reachedMs?: number | undefined;
 }
@@ -36,6 +38,8 @@ export interface EventBatch {
 export interface Walk {
   /** Selects the events of one service. Without it, the walk returns all events. */
   readonly service?: string | undefined;
+  /** Allows the walk to omit the calm events (`EventClass`), where that saves work. */
+  readonly maySkipCalm?: boolean;
   /** The first revision to read. */
   readonly from: number;
   /** 1 reads towards the present, and -1 reads into the past. */
@@ -56,6 +60,13 @@ interface Progress extends Walk {
   next: number;
   /** The number of pages without a row that the walk has read. */
   steps: number;
+}
+
+interface RecentEvents {
+  /** `lastMs` is the time of the last event of a batch, even if that event was omitted. */
+  readonly batches: readonly (EventBatch & { readonly lastMs: number | undefined })[];
+  /** The walk continues with this revision. */
+  readonly end: number;
 }
 
 /** A step returns the result of its walk, or `undefined` if the walk goes on. */
@@ -91,7 +102,7 @@ export class EventReader {
   }
 
   async run<T>(work: Sliced<T>): Promise<T> {
-    await this.#scheduler.next(this.#requester);
+    await this.#scheduler.whenFree(this.#requester);
     return this.#scheduler.inSlices(work, this.#requester);
   }
 
@@ -138,12 +149,12 @@ export class EventReader {
   }
 
   async *#stepInMemory(progress: Progress): Step {
-    const { direction, isPast } = progress;
-    const { events, end } = await this.run(this.#readingRecent(progress));
-    for (let at = 0; at < events.length; at += eventsPerBatch) {
-      const batch = events.slice(at, at + eventsPerBatch);
-      yield { events: batch };
-      if (isPast(batch.at(-1)?.atMs)) return true;
+    const { service, direction, isPast } = progress;
+    const reading = service === undefined ? this.#scanningRecent(progress) : this.#readingRecent(service, progress);
+    const { batches, end } = await this.run(reading);
+    for (const batch of batches) {
+      yield batch;
+      if (isPast(batch.lastMs)) return true;
     }
     progress.position = end;
     if (direction > 0 || end > this.#recent.startRevision || end <= this.start.startRevision) return undefined;
@@ -186,25 +197,34 @@ export class EventReader {
     return page;
   }
 
-  /** Returns events from memory, and the revision with which the walk continues after them. */
-  *#readingRecent({ service, position: from, direction }: Progress): Sliced<{ events: Events; end: number }> {
+  /** Reads the next batch of the events of all services. */
+  *#scanningRecent({ position, direction, maySkipCalm }: Progress): Sliced<RecentEvents> {
     const recent = this.#recent;
-    const isInMemory = (revision: number) => revision > recent.startRevision && revision <= this.lastRevision;
-    if (service === undefined) {
-      const events: RegistryEvent[] = [];
-      let end = from;
-      for (; isInMemory(end) && events.length < eventsPerBatch; end += direction) {
-        const event = recent.localAt(end);
-        if (event) events.push(event);
-        else if (slice.isOver()) yield;
+    const events: RegistryEvent[] = [];
+    let [end, last, skipped] = [position, 0, 0];
+    for (; end <= this.lastRevision && events.length + skipped < eventsPerBatch; end += direction) {
+      const eventClass = recent.classAt(end);
+      if (!eventClass) break;
+      if (eventClass === 'copy') {
+        if (slice.isOver()) yield;
+        continue;
       }
-      return { events, end };
+      last = end;
+      if (maySkipCalm && eventClass === 'calm') skipped++;
+      else events.push(recent.localAt(end) as RegistryEvent);
     }
+    const lastMs = last > recent.startRevision ? recent.timeOf(last) : undefined;
+    return { batches: last > 0 ? [{ events, skipped, lastMs }] : [], end };
+  }
+
+  *#readingRecent(service: string, { position: from, direction }: Progress): Sliced<RecentEvents> {
+    const recent = this.#recent;
     const events = yield* filtering(recent.ofService(service), (event) => this.#isInRange(event, from, direction));
     // The memory may have dropped events during a pause. The walk then reads them from the archive.
-    if (from <= recent.startRevision) return { events: [], end: from };
-    if (direction > 0) return { events: events.reverse(), end: this.lastRevision + 1 };
-    return { events, end: Math.min(recent.startRevision, (events.at(-1)?.revision ?? from + 1) - 1) };
+    if (from <= recent.startRevision) return { batches: [], end: from };
+    if (direction > 0) return { batches: toBatches(events.reverse()), end: this.lastRevision + 1 };
+    const end = Math.min(recent.startRevision, (events.at(-1)?.revision ?? from + 1) - 1);
+    return { batches: toBatches(events), end };
   }
 
   /** Returns rows in the order of the walk, from the row with this revision on. Pages that wait to be stored have none. */
@@ -226,6 +246,13 @@ export class EventReader {
     if (!rows || at < 0) return [];
     return direction > 0 ? rows.slice(0, at + 1).reverse() : rows.slice(at);
   }
+}
+
+function toBatches(all: Events): RecentEvents['batches'] {
+  return Array.from({ length: Math.ceil(all.length / eventsPerBatch) }, (_, at) => {
+    const events = all.slice(at * eventsPerBatch, (at + 1) * eventsPerBatch);
+    return { events, lastMs: events.at(-1)?.atMs };
+  });
 }
 
 function covers(row: IndexRow | undefined, revision: number): boolean {

@@ -5,7 +5,7 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
-import { isRemoval } from '../../roster/observations.ts';
+import { classOf } from '../../history/local-events.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import { reaches } from '../reach.ts';
 import type { Covers } from '../subject.ts';
@@ -108,18 +108,17 @@ async function readFailures(
   isEnough: (failure: Loss) => boolean = () => false,
 ) {
   const failures: Loss[] = [];
-  const batches = reader.walk(walk);
+  const batches = reader.walk({ ...walk, maySkipCalm: true });
   // A check that was failing before a restart of the registry fails again after it, which is no new failure.
   const failing = new Set<number>();
   for (let read = 0; read < maxEvents; ) {
     const step = await batches.next();
     if (step.done) return { failures, isComplete: step.value };
-    read += step.value.events.length;
-    // Most events register or update an instance that is up, which neither begins nor ends a failure.
-
-    const found = step.value.events.filter(canConcernFailure).flatMap((event) => {
+    const { events, skipped = 0 } = step.value;
+    read += events.length + skipped;
+    const found = events.flatMap((event) => {
+      if (classOf(event) === 'calm') return [];
       const { instance, previous } = event;
-
       if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
         failing.add(instance.leaseId);
       else if (failing.delete(instance.leaseId)) return [];
@@ -129,10 +128,6 @@ async function readFailures(
     if (found.some(isEnough)) break;
   }
   return { failures, isComplete: false };
-}
-
-function canConcernFailure(event: RegistryEvent): boolean {
-  return event.type === 'status' || isRemoval(event) || event.instance.status !== 'up';
 }
 
 /** Returns the failure with which an event takes an instance out of service, if it does. */

@@ -52,6 +52,8 @@ interface Queue {
 
 const resolved = Promise.resolve();
 
+const laneOfLongWork = (client: string | undefined): Lane => (client === undefined ? 'member' : 'long');
+
 /**
  * Limits the work in each turn of the event loop, so that many clients cannot delay Raft. Work is queued in lanes, one
  * for each kind of work. The lane that has used the least time runs next, and the clients in a lane are served
@@ -130,8 +132,17 @@ export class Scheduler {
    * @throws Error that `requester.check` throws
    */
   async next({ client, check }: Requester = {}): Promise<void> {
-    await this.turn(client === undefined ? 'member' : 'long', client);
+    await this.turn(laneOfLongWork(client), client);
     check?.();
+  }
+
+  /**
+   * Works like `next`, but resolves in this turn of the event loop if the lane is free. It suits work of many short steps,
+   * each of which costs less than a turn.
+   */
+  async whenFree(requester: Requester = {}): Promise<void> {
+    if (this.isFree(laneOfLongWork(requester.client))) requester.check?.();
+    else await this.next(requester);
   }
 
   /**
