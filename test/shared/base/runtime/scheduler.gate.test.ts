@@ -45,6 +45,25 @@ describe('the time of a turn', () => {
     expect(timers).toEqual([]);
   });
 
+  test('lets the short steps of long work follow each other until it is used up', async () => {
+    void (async () => {
+      for (const name of 'abc') await scheduler.whenFree({ client: 'one' }).then(piece(name, 6));
+    })();
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(done).toEqual(['a', 'b']);
+    expect(await turn()).toEqual(['c']);
+  });
+
+  test('lets no short step overtake the waiting long work of another client, or outlive its request', async () => {
+    const check = () => {
+      throw new Error('cancelled');
+    };
+    await expect(scheduler.whenFree({ client: 'one', check })).rejects.toThrow('cancelled');
+    scheduler.later('long', 'other', piece('other', 1));
+    void scheduler.whenFree({ client: 'one' }).then(piece('one', 1));
+    expect(await turn()).toEqual(['other', 'one']);
+  });
+
   test('goes to the lanes in turn, so that a crowd in one does not delay another', async () => {
     run('watch', 'all of it', 10);
     for (const number of [1, 2, 3, 4, 5]) run('watch', `w${number}`, 3);
