@@ -7,6 +7,7 @@ import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
+import { countOccasions } from '../why/occasions.ts';
 import { counted, distinct, labelOf, listOf, nameInstances } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
@@ -71,21 +72,22 @@ function factOfReason(sources: Sources, now: Loss[], before: Loss[]): FoundFact 
     ...aboutInstances(losses.map(({ instance }) => instance.registration.id)),
     losses: [...now, ...before],
   };
+  const occasions = countLosses(before);
   const atLeast = sources.lacksEvents ? 'at least ' : '';
   if (now.length === 0) {
-    const times = areRepeated(before) ? `, ${atLeast}${before.length} times in the last hour` : '';
+    const times = areRepeated(before) ? `, ${atLeast}${occasions} times in the last hour` : '';
     // The clause on missing heartbeats has a time of its own.
     const when =
       latest.kind === 'heartbeats' && !nodeClauseOf(latest)
         ? 'Earlier'
-        : phrase`${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
+        : phrase`${occasions > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
     return { ...fact, kind: 'restart', ...phrase`${when}, ${clause}${times}.` };
   }
   const earlier = labelsOf(before);
   const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;
   const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 && phrase`at ${timeOf(atMs)}, `;
   const times =
-    before.length > 0 ? `, after ${atLeast}${counted(before.length, 'such failure')}${whose} in the last hour` : '';
+    before.length > 0 ? `, after ${atLeast}${counted(occasions, 'such failure')}${whose} in the last hour` : '';
   const reason = toSentence(phrase`${when}${clause}${sequelOf(latest, labels.length > 1)}${times}`);
   return { ...fact, kind: isOfNode ? 'node' : 'loss', ...joinPhrases([reason, adviceOnRefusal(latest, sources)]) };
 }
@@ -126,7 +128,11 @@ function labelsOf(losses: readonly Loss[]): string[] {
   return distinct(losses.map(({ instance }) => labelOf(instance)));
 }
 
-const areRepeated = (losses: readonly Loss[]): boolean => losses.length > labelsOf(losses).length;
+function countLosses(losses: readonly Loss[]): number {
+  return countOccasions(losses.map((loss) => ({ instance: loss.instance, atMs: timeOfLoss(loss) })));
+}
+
+const areRepeated = (losses: readonly Loss[]): boolean => countLosses(losses) > labelsOf(losses).length;
 
 function timeOfLoss({ kind, event, instance }: Loss): number {
   return (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? event?.atMs ?? 0;
