@@ -17,8 +17,8 @@ beforeAll(async () => {
 type Way = 'member' | 'agent' | 'gateway' | 'grpc';
 
 /** MCP has no tool that writes. */
-function waysOf({ rest, consul, grpc }: Attempt): Way[] {
-  const ways = { member: rest ?? consul, agent: rest ?? consul, gateway: rest, grpc };
+function waysOf({ rest, consul, grpc, isBatch }: Attempt): Way[] {
+  const ways = { member: rest ?? consul, agent: !isBatch && (rest ?? consul), gateway: rest, grpc };
   return (Object.keys(ways) as Way[]).filter((way) => ways[way]);
 }
 

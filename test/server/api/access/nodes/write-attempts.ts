@@ -8,6 +8,8 @@ export interface Attempt {
   readonly grpc?: readonly [method: string, message: object];
   /** If this is present, the write also fails on the caller's own live node, with such a message. */
   readonly neverWorks?: RegExp;
+  /** Members take no batch that comes through a host agent, whoever sends it. */
+  readonly isBatch?: boolean;
 }
 
 /** Returns the attempts on a machine, for each operation that writes. */
@@ -81,7 +83,11 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
       put('/catalog/register', { Node: name, Address: '127.0.0.1', Service: { ...service, Service: name } }),
     ],
     importConsulServices: [
-      { ...put('/catalog/import', { instances: [], dry_run: false }), neverWorks: /limited to the node/ },
+      {
+        ...put('/catalog/import', { instances: [], dry_run: false }),
+        neverWorks: /limited to the node/,
+        isBatch: true,
+      },
     ],
     registerHosted: [
       { consul: hosting(name, null, { maintenance: 'work' }) },
