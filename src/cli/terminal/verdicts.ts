@@ -15,7 +15,7 @@ import {
   type Verdict,
   verdictText,
 } from '../../shared/model/verdict.ts';
-import { isGeneratedId } from '../../shared/replicated/nodes/instance-names.ts';
+import { hashAtEnd, isGeneratedId } from '../../shared/replicated/nodes/instance-names.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
@@ -36,6 +36,9 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
   return (serves(verdict) && !verdict.failing_calls?.total) || verdict.state === 'unknown' ? 'yellow' : 'red';
 }
 
+/** An id with a random part or a hash tells people nothing. The line below the table names such an instance by its node. */
+const isReadable = (id: string): boolean => !isGeneratedId(id) && !hashAtEnd.test(id);
+
 /** Returns the verdict on a problem, and its cause. */
 export function problemText({ kind, verdict, unserved, affected }: Problem, environment?: string): string {
   const failure = verdict.failure;
@@ -43,7 +46,7 @@ export function problemText({ kind, verdict, unserved, affected }: Problem, envi
     placedVerdictText(verdict, environment),
     // If the verdict has vacancies, the line below the table states the usual number.
     startingText(verdict.vacancies ? { ...verdict, served_before: undefined } : verdict),
-    failure ? failureText(failure) : kind === 'flapping' && !affected.some(isGeneratedId) && affected.join(', '),
+    failure ? failureText(failure) : kind === 'flapping' && affected.every(isReadable) && affected.join(', '),
     unserved && unservedText(unserved),
     belowMinimumText(verdict),
   ];

@@ -40,7 +40,7 @@ export interface Shortage {
   readonly spare: readonly string[];
   /** The latest failure of a removed instance that has left no vacancy. */
   readonly noted: InstanceObservation | undefined;
-  /** The number of listed instances that still have time to become ready. */
+  /** The number of listed processes that still have time to become ready. */
   readonly starting: number;
   /** The newest instance that has never been ready. */
   readonly newcomer: InstanceObservation | undefined;
@@ -90,6 +90,7 @@ export function* findingShortage(
   const additional =
     listed && failures.length > 0 ? yield* findingFailedSurplus(roster, listed, failures, spare) : hidden;
   const [lacking, earlier] = [[...additional, ...vacancies], findEarlierIds(listed)];
+  const awaited = vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of));
   const shown = covered && earlier.size > 0 && (yield* countingWith({ ...covered, vacancies: lacking }, earlier));
   return {
     usual: shown ? shown.usual : counts.usual + additional.length,
@@ -98,8 +99,7 @@ export function* findingShortage(
     failures,
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isLost(note.of))?.of,
-    starting:
-      starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
+    starting: onePerProcess([...starters.filter(hasTime), ...awaited], ({ of }) => of.id, earlier).length,
     newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
     loopFailures: roster.failureSeries
       .filter((series) => isFlapping(series) && covers(series.environment))

@@ -63,9 +63,12 @@ export function periodOf(outage: Outage, searchedMs: number, environment: string
 export function isStated(loss: Loss, story: Story): boolean {
   const key = reasonKeyOf(loss, story);
   const hasOwnOutput = loss.kind === 'check' && Boolean(failingCheckOf(loss.instance)?.output);
-  const isSame = (other: Loss) =>
-    (other.kind === loss.kind && other.instance.leaseId === loss.instance.leaseId && !hasOwnOutput) ||
-    reasonKeyOf(other, story) === key;
+  const isSame = (other: Loss): boolean => {
+    if (other.kind !== loss.kind || other.instance.leaseId !== loss.instance.leaseId)
+      return reasonKeyOf(other, story) === key;
+    // The replay also takes an awaited instance for a starting one, which does not change the reason.
+    return !hasOwnOutput || reasonKeyOf({ ...loss, instance: other.instance }, story) === key;
+  };
   return story.facts.some(({ losses = [] }) => losses.slice(0, 100).some(isSame));
 }
 

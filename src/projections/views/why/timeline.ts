@@ -112,7 +112,7 @@ export class Timeline {
   *#following(askedMs: number): Sliced<void> {
     let [taken, skipped] = [0, 0];
     for (const step of stepsOf(this.#replay, this.#past)) {
-      const size = this.#listing?.hasEarlierIds ? this.#listing.size : this.#open.size;
+      const size = Math.max(this.#open.size, this.#listing?.hasEarlierIds ? this.#listing.size : 0);
       if (slice.isOver(1 + size / manyVacancies)) yield;
       if (step.instance) {
         this.#apply(step);

@@ -105,6 +105,13 @@ test.each([30, 900])(
   },
 );
 
+test('a restarting process is one instance that is not ready, and why gives its reason once', async () => {
+  const programs = runPrograms([1, 1, 1], 900);
+  for (const host of [0, 1]) programs.restart(host);
+  expect(programs.verdict()).toMatchObject({ state: 'degraded', serving: 1, starting: 2 });
+  expect((await programs.why('web')).summary).not.toContain('It began when');
+});
+
 test('a process that has deregistered its latest id lacks only once', () => {
   const programs = runPrograms([1, 1], 900);
   programs.restart(0, true);
