@@ -42,7 +42,7 @@ class Feeds:
         urls, quiet_urls = {each.url for each in old if each not in silent}, {each.url for each in old}
         quiet_since = time.monotonic() - _QUIET_SECONDS
         quiet = {each for each in streams if each.url in quiet_urls and max(each.arrived_at, each.sent_at) < quiet_since}
-        return silent | quiet | {each for each in streams if each.url in urls or each.is_mcp_feed}
+        return silent.union(quiet, (each for each in streams if each.url in urls or each.is_mcp_feed))
 
 
 def _guess_route(work: OpenWork) -> Hashable:
