@@ -71,7 +71,7 @@ export class Comparison {
       const found = differencesOf({ title, request: step.text, path: '', released, built }, isVarying);
       const differs = isRead === true && found.some((each) => this.#isFault(each));
       const isSeparated = differs && (await separatesEnvironments(this.sides[1], step.text, responses));
-      const differences = found.map((each) => ({ ...each, isSeparated }));
+      const differences = found.map((each) => ({ ...each, isSeparated, responses: { released, built } }));
       const unlisted = differences.filter((each) => !this.listed.some((listed) => fits(listed, each)));
       if (unlisted.some((each) => this.#isFault(each)) && performance.now() < untilMs) {
         await sleep(100);

@@ -12,6 +12,8 @@ export interface Difference {
   readonly isAddedField?: boolean;
   /** This is true if `separatesEnvironments` recognises the step and the response of this build. */
   readonly isSeparated?: boolean;
+  /** The whole responses of the step. */
+  readonly responses?: { readonly released: unknown; readonly built: unknown };
 }
 
 /** Selects differences by their step and their place. */
@@ -32,7 +34,7 @@ export function fits({ title, path, when }: Pattern, difference: Difference): bo
   return (title?.test(difference.title) ?? true) && path.test(difference.path) && (when?.(difference) ?? true);
 }
 
-const isRecord = (value: unknown): value is Record<string, unknown> =>
+export const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const below = (path: string, key: string): string => (path ? `${path}.${key}` : key);

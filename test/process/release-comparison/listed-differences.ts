@@ -1,28 +1,55 @@
 /**
  * The intended differences from the latest release. An entry may only be an addition, a corrected wrong result, a closed
  * security hole or the replaced sentences of a report. A difference that breaks a working program is a fault, and must not be listed.
- * Empty both lists after a release.
+ * Empty both lists after a release, and delete `report-differences.ts`.
  */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Pattern } from './differences.ts';
-import { hasWord } from './mixed-services.ts';
+import { reportDifferences } from './report-differences.ts';
 
 /** The titles of the routes and RPCs that the release lacks. They get no requests. */
-export const addedRoutes: readonly string[] = [];
+export const addedRoutes: readonly string[] = [
+  'Consul PUT /agent/batch/consul',
+  'Consul PUT /agent/batch/native',
+  'Consul PUT /catalog/import',
+];
 
 const indexIn = (masked: unknown): number => Number(/\d+/.exec(String(masked)));
 
-/** Returns the changes of the service that a request asks about. */
-const ownChanges = (changes: unknown, request: string): unknown[] =>
-  (changes as { service?: string }[]).filter(({ service }) => !service || hasWord(request, service));
+const bodyOf = (response: unknown): unknown => (response as { body?: unknown }).body;
 
 export const listedDifferences: readonly Pattern[] = [
+  ...reportDifferences,
   {
-    title: /\bwhy\b|overview|cluster_status/i,
-    path: /\.environments?$/,
-    when: ({ released }) => released === undefined,
-    reason: 'A report names its environment, and the overview lists all environments.',
+    title: /^Consul GET \/query\/.+\/execute$/,
+    path: /./,
+    when: ({ responses }) =>
+      isDeepStrictEqual((bodyOf(responses?.released) as { Nodes?: unknown }).Nodes, []) &&
+      String(bodyOf(responses?.built)).startsWith('Query not found.'),
+    reason: 'The release returned an empty result for an unknown prepared query, as if its service had no instance.',
+  },
+  {
+    title: /^(Consul|HTTP) GET \/kv/,
+    path: /./,
+    when: ({ responses }) =>
+      bodyOf(responses?.released) === '' &&
+      /^Permission denied: .* may not read the key /.test(String(bodyOf(responses?.built))),
+    reason: 'The release reported a key as missing if the token may not read it.',
+  },
+  {
+    title: /^Consul GET \/agent\/self$/,
+    path: /^body\.Member\.Port$/,
+    when: ({ built }) => built === 0,
+    reason:
+      'The release gave a host agent another port in `agent/self` than in `agent/members`, where programs look for it.',
+    needsAgent: true,
+  },
+  {
+    title: /^(Consul|HTTP) PUT \/agent/,
+    path: /^body$/,
+    when: ({ released, built }) => built === String(released).replace('TCP and GRPC.', 'TCP, GRPC and H2PING.'),
+    reason: 'The error about an invalid check also names the type `H2PING`.',
   },
   {
     title: /^Consul GET /,
@@ -51,23 +78,6 @@ export const listedDifferences: readonly Pattern[] = [
     path: /^headers\.x-consul-index$/,
     when: ({ released, built }) => indexIn(built) > indexIn(released),
     reason: 'The index of a service also rises when the claim of an environment begins or ends.',
-    needsEnvironments: true,
-  },
-  {
-    title: /\bwhy\b/i,
-    path: /^body\.changes$/,
-    when: ({ request, released = [], built = [] }) =>
-      isDeepStrictEqual(ownChanges(released, request), ownChanges(built, request)),
-    reason: "The release listed the changes of a dependency's instances that the service does not reach.",
-    needsEnvironments: true,
-  },
-  {
-    title: /\bwhy\b/i,
-    path: /^body\.(began_at|cause|facts\.others|changes)$/,
-    when: ({ request, built }) =>
-      built === undefined && (hasWord(request, 'staging') || hasWord(request, 'development')),
-    reason:
-      'The release reported an outage of the instances without an environment as an outage in staging or development.',
     needsEnvironments: true,
   },
   {

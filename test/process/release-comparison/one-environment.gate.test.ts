@@ -26,6 +26,12 @@ const lookups = reads.filter(({ title }) =>
   /^(DNS|xDS)|service\/|execute|\/services\/|GetService|wait_for/.test(title),
 );
 
+const reports = reads.filter(({ title }) =>
+  /^REST GET \/(why|overview|history|catalog|dependencies|metrics\/services)|^MCP (why|cluster_status|get_service|list_services|list_changes|what_breaks)$/.test(
+    title,
+  ),
+);
+
 function movedTo(environment: string | undefined, { environment: _, ...situation }: Situation): Situation {
   const instances = situation.instances.map((each) => ({ ...each, metadata: { ...each.metadata, environment } }));
   return { ...situation, instances, ...(environment && { environment }) };
@@ -44,6 +50,7 @@ describe.each(seeds)('with seed %i', (seed) => {
         const step = requestFor(route, random, instances.lives);
         await comparison.sendAll([step, atMember(step)]);
       }
+      await comparison.sendAll(reports.map((route) => atMember(requestFor(route, random, instances.lives))));
     }
 
     const typeScript = startDrivers('TypeScript', comparison.sides);
