@@ -103,6 +103,44 @@ test('a gateway can extend only the leases that the token of their heartbeats ma
 });
 
 describe("Consul's API", () => {
+  const serviceOf = (Name: string, ID: string, environment: string) => ({ ID, Name, Port: 1, Meta: { environment } });
+  const batches: Record<string, (name: string, id: string, environment: string) => unknown> = {
+    '/agent/batch/native': (...names) => [instance(...names)],
+    '/agent/batch/consul': (...names) => [serviceOf(...names)],
+    '/catalog/import': (...names) => ({
+      instances: [
+        {
+          node: { name: 'imported', address: '127.0.0.9' },
+          service: serviceOf(...names),
+          maintenance: null,
+          is_node_down: false,
+        },
+      ],
+      dry_run: false,
+    }),
+  };
+
+  test.each(Object.entries(batches))('%s changes only the environments of the token', async (path, batchOf) => {
+    const name = `web${path.replace(/[^a-z]+/g, '-')}`;
+    const put = (token: string, id: string, environment: string) =>
+      send(apis.url, {
+        method: 'PUT',
+        path: `/v1${path}`,
+        json: batchOf(name, `${name}-${id}`, environment),
+        headers: bearer(token),
+      });
+    await put('all-services', 'other', 'production');
+    const before = await listed(name);
+    expect(before).toHaveLength(1);
+    for (const token of [staging, 'several-rules']) {
+      await put(token, 'new', 'production');
+      await put(token, 'other', 'staging');
+      expect(await listed(name)).toEqual(before);
+    }
+    await put(staging, 'own', 'staging');
+    expect(await listed(name)).toHaveLength(2);
+  });
+
   const writes = consulRoutes({
     nodeId: '',
     datacenter: 'dc1',
@@ -114,6 +152,8 @@ describe("Consul's API", () => {
     .filter(({ operation }) => operation.right === 'write')
     // `nodes.gate.test.ts` and `confirmations.gate.test.ts` in test/server/api/consul cover the writes of a host agent.
     .filter(({ path }) => !path.startsWith('/agent/hosted'))
+    // The routes for batches report a refusal in a successful response, so they have a test of their own.
+    .filter(({ path }) => !(path in batches))
     // `force-leave` needs a dead node, and then removes it with the operation of `catalog/deregister`.
     .filter(({ path }) => !path.startsWith('/agent/force-leave'))
     // A path that ends with a name has a twin without the name, which only returns 400.
