@@ -70,7 +70,7 @@ test.each([
   [preview, 'staging', false],
   [undefined, preview, false],
 ] as const)(
-  'the failed calls of a caller in %s to an instance in %s count: %s',
+  'the failed calls of a caller in %s to an instance in %s count against that instance: %s',
   async (environment, called, counts) => {
     const { registry } = running.member;
     const name = `in-${called}`;
@@ -80,12 +80,14 @@ test.each([
       caller,
       instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }],
     });
-    expect(registry.callReports.from(caller)).toHaveLength(Number(counts));
+    expect(registry.callReports.about(name).filter((each) => each.caller.id === caller.id)).toHaveLength(
+      Number(counts),
+    );
   },
 );
 
 test.each([false, true])(
-  'the failed calls of staging to an instance of production count if it is shared: %s',
+  'the failed calls of staging to an instance of production count against it if it is shared: %s',
   async (isShared) => {
     const { registry } = running.member;
     const name = `shared-${isShared}`;
@@ -95,7 +97,9 @@ test.each([false, true])(
       caller,
       instances: [{ name, id: 'a', lease_id, calls: 9, failures: 9, failure: '503' }],
     });
-    expect(registry.callReports.from(caller)).toHaveLength(Number(isShared));
+    expect(registry.callReports.about(name).filter((each) => each.caller.id === caller.id)).toHaveLength(
+      Number(isShared),
+    );
   },
 );
 
