@@ -11,7 +11,6 @@ import { namesPlace } from '../../shared/model/selector/named-places.ts';
 import { reachedRecords } from '../../shared/model/selector/reach.ts';
 import type { ReadResponse } from '../../shared/model/service.ts';
 import { allDatacenters, nearestDatacenter } from '../../shared/replicated/datacenters.ts';
-import { allEnvironments, isFurther, isPreview } from '../../shared/replicated/environment-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { Call } from './call.ts';
 import type { Freshness } from './call-options.ts';
@@ -47,21 +46,4 @@ export function findReached(
 /** Explains why the caller has reached no instance, if the boundary of its environment is the reason. */
 export function refusalOf({ found, reached }: ReachedInstances): string | undefined {
   return reached.length === 0 ? boundaryTextOfRecords(found.value, 'plain') : undefined;
-}
-
-/** Works like `refusalOf`. If the lookup has seen no instance at all, it also looks in the further environments. */
-export function explainingRefusal(
-  reader: Pick<Call, 'run'>,
-  { name, filter }: ServiceLookup,
-  result: ReachedInstances,
-): Eventually<string | undefined> {
-  if (result.found.value.length > 0 || namesPlace(filter) || filter.include_environment) return refusalOf(result);
-  const everywhere = { name, filter: { ...filter, include_environment: allEnvironments } };
-  return andThen(reader.run(operations.instances, everywhere, { consistency: 'stale' }), ({ value }) =>
-    // A preview must change no response to the callers outside it.
-    boundaryTextOfRecords(
-      value.filter(({ metadata: { environment } }) => isFurther(environment) && !isPreview(environment)),
-      'plain',
-    ),
-  );
 }

@@ -23,7 +23,6 @@ async function registryWith(instances: Readonly<Record<string, Environment>>) {
   }
   return {
     client,
-    url: registry.url,
     command: (line: string, more?: CommandSurroundings) => run([...line.split(' '), '--url', registry.url], more),
     listed: async () =>
       (await client.list({ include_environment: '*' })).flatMap(({ name, id }) =>
@@ -120,13 +119,6 @@ test.each([
   onTestFinished(() => member.stop());
   const { code, err } = await run(['deregister', ...words.split(' '), '--url', member.url]);
   expect([code, err, member.requests]).toEqual([2, expect.stringContaining(message), []]);
-});
-
-test('the 404 for a service that runs only in a separate environment names that environment', async () => {
-  const { url } = await registryWith({ 'db/a': 'staging-qa', 'db/b': preview });
-  const response = await fetch(`${url}/v1/services/db`);
-  expect(response.status).toBe(404);
-  expect(await response.text()).toContain("The service 'db' has instances in staging-qa, but");
 });
 
 test('the history and the catalog of production include the instances without an environment', async () => {
