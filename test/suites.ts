@@ -16,6 +16,7 @@ export const isolated: readonly string[] = [
   'test/projections/history/call-report-store.gate.test.ts',
   'test/member/backup/failing-disk.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
+  'test/member/backup/trial-load.gate.test.ts',
   'test/shared/probes/probe-process.gate.test.ts',
   'test/consensus/storage/disk-files.gate.test.ts',
   'test/consensus/transport/grpc/listen-address.gate.test.ts',

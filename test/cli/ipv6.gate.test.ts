@@ -18,7 +18,7 @@ test.skipIf(!hasIpv6).each(['::1', '::'])(
   async (host) => {
     const [rest, grpc, peer, port = 0] = await freePorts(4);
     const flags = { host, 'rest-port': `${rest}`, 'grpc-port': `${grpc}`, 'peer-port': `${peer}`, storage: 'memory' };
-    const member = await serveMember(readOptions({ flags, environment: {} }), logger);
+    const member = await serveMember(readOptions({ flags: { ...flags, anonymous: 'write' }, environment: {} }), logger);
     const gateway = await serveGateway({ endpoints: [`[::1]:${grpc}`], host, port, allowedHosts: [] }, logger);
     try {
       for (const each of [rest, port]) {

@@ -55,7 +55,7 @@ test.each([
   const flags = ['--url', member.url, '--timeout', '500ms', '--probe-port', `${port}`];
   const running = run([...(await syncArguments()), ...flags], { signals, onWrite: (out) => (log = out) });
   onTestFinished(() => void signals.emit('SIGTERM'));
-  await waitFor(() => log.includes('cannot update the source') || undefined, {
+  await waitFor(() => log.includes('cannot read the source') || undefined, {
     timeoutMs: patienceMs,
     what: 'the first failure',
   });
