@@ -148,8 +148,8 @@ export class Mentions {
       : yield* countingPreviews(this.#records.catalog, census);
     const ofQuota = previews.note ? [previews.note] : [];
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
-    const vanished_services = yield* describingEach(this.#vanished.items, this.#facts);
-    const noted = yield* describingEach(this.#notes.items, this.#facts);
+    const vanished_services = yield* describingEach(this.#vanished.items, this.#facts, this.#records.environment);
+    const noted = yield* describingEach(this.#notes.items, this.#facts, this.#records.environment);
     const service_notes = [...ofQuota, ...this.#clashes.items, ...noted]
       .slice(0, maxNotes)
       .sort((one, other) => Number(one.service > other.service) - Number(one.service < other.service));
@@ -177,11 +177,13 @@ function isNotable(verdict: EnvironmentVerdict, roster?: Roster): boolean {
   return Boolean(starting || failure) || (!isFinishedJob && (isLarge || failures >= severalFailures));
 }
 
-function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceNote[]> {
+/** @param reported the environment of the report, which its sentences need not repeat */
+function* describingEach(noted: readonly Noted[], facts: Facts, reported: string | undefined): Sliced<ServiceNote[]> {
   const notes: ServiceNote[] = [];
   for (const { service, verdict } of noted) {
     const { environment, vanished } = verdict;
-    const subject = phrase`${typed('service', service)}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
+    const place = environment && environment !== reported ? ` in ${environment}` : '';
+    const subject = phrase`${typed('service', service)}${vanished ? ' is no longer running' : ''}${place}`;
     // The overview states these kinds in other fields, and the calls to other services with those services.
     const own = (yield* facts.listing(service, verdict)).filter(
       ({ kind, path = [] }) => !['minimum', 'silence', 'not_checked'].includes(kind) && path.length === 0,
