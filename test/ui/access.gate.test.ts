@@ -26,7 +26,7 @@ describeInBrowser('the web UI of a secure registry', () => {
       await page.getByRole('link', { name: 'Tokens' }).click();
       for (const name of ['unused', 'reader']) {
         if (name === 'reader') await page.getByRole('button', { name: 'Done' }).click();
-        await page.getByLabel('Name').fill(name);
+        await page.getByLabel('Name', { exact: true }).fill(name);
         await page.getByRole('button', { name: 'Create token' }).click();
         await page.getByRole('cell', { name, exact: true }).waitFor();
       }

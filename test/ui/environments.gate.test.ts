@@ -138,6 +138,8 @@ describeInBrowser('the choice of environment', () => {
       .getByText('web-pr crashed')
       .waitFor();
     await pageLink(page, 'Services').click();
+    // A new page takes the focus, which would close the search.
+    await expect.poll(() => page.title()).toMatch(/^Services/);
     await pageLink(page, 'Previews').waitFor();
     await page.getByRole('combobox', { name: 'Search' }).fill('pr-12');
     await page.getByRole('listbox').getByRole('option', { name: preview }).click();

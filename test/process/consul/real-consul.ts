@@ -31,8 +31,9 @@ export async function startConsul(...settings: readonly string[]): Promise<RealC
   });
   const url = `http://127.0.0.1:${http}`;
   try {
-    const look = async () => (await call(url, 'GET', '/v1/status/leader')).body || undefined;
-    await waitFor(look, { timeoutMs: 40_000, what: 'Consul to lead' });
+    // Consul registers the check of its node a moment after its election, and creates no session without that check.
+    const look = async () => (await call(url, 'GET', '/v1/health/state/passing')).body?.[0]?.CheckID;
+    await waitFor(look, { timeoutMs: 40_000, what: 'Consul to register its node' });
   } catch (error) {
     await end(child);
     throw error;
