@@ -5,6 +5,7 @@ import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
+import { longLease } from './registry.ts';
 
 /** Whether something is drawn in the last chart. */
 const hasChart = `(() => {
@@ -19,7 +20,8 @@ describeInBrowser('a page that stays open', () => {
       const leader = await cluster.leader();
       const other = (leader + 1) % 3;
       const id = (i: number) => cluster.members[i]?.id ?? '';
-      await call(cluster.url(other), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      // The instance sends no heartbeat before the restart, and must still be up then.
+      await call(cluster.url(other), 'POST', '/v1/services', registration('billing', 'billing-1', { ttl: longLease }));
       await using page = await openUi(cluster.url(leader));
       await headline(page, `3 members, leader ${id(leader)}, tolerates 1 failure.`).waitFor();
 
@@ -58,9 +60,10 @@ describeInBrowser('a page that stays open', () => {
 
       for (const i of [0, 1, 2]) cluster.startMember(i);
       await cluster.ready();
-      await headline(page, '1 service needs attention.', /\d+ of \d+ instances have reported/).waitFor();
+      await headline(page, 'Some instances have not reported yet.', /\d+ of \d+ instances have reported/).waitFor();
       await page.getByText(/^Waiting for heartbeats from .*billing-1/).waitFor();
       await page.getByText('After a restart of all members or a minute without a cluster leader').waitFor();
+      await page.getByText('The instances that were up before keep their traffic meanwhile.').waitFor();
       await call(cluster.url(0), 'PUT', '/v1/services/billing/billing-1/heartbeat');
       await headline(page, 'All services are up.', /instances of \d services\./).waitFor();
       // Failed requests are expected here, exceptions are not.
