@@ -30,9 +30,11 @@ export async function startConsul(...settings: readonly string[]): Promise<RealC
     env: {},
   });
   const url = `http://127.0.0.1:${http}`;
+  // With ACLs, only a token can read the checks.
+  const token = /master = "(.+?)"/.exec(settings.join('\n'))?.[1] ?? '';
   try {
     // Consul registers the check of its node a moment after its election, and creates no session without that check.
-    const look = async () => (await call(url, 'GET', '/v1/health/state/passing')).body?.[0]?.CheckID;
+    const look = async () => (await call(url, 'GET', `/v1/health/state/passing?token=${token}`)).body?.[0]?.CheckID;
     await waitFor(look, { timeoutMs: 40_000, what: 'Consul to register its node' });
   } catch (error) {
     await end(child);
