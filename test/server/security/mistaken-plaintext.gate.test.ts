@@ -133,7 +133,7 @@ async function startProxy(status: number, body: string, headers: OutgoingHttpHea
 }
 
 test.each<[string, ...Parameters<typeof startProxy>]>([
-  ['redirects to https', 308, '', { location: 'https://registry.example/v1/cluster' }],
+  ['redirects to https', 308, '', { location: 'https://127.0.0.1:1/v1/cluster' }],
   ['listens with TLS', 400, 'The plain HTTP request was sent to HTTPS port'],
   ['reaches no member', 502, 'Bad Gateway'],
 ])('a proxy that %s gets no token', async (_, ...response) => {
@@ -144,7 +144,7 @@ test.each<[string, ...Parameters<typeof startProxy>]>([
 });
 
 test.each<[string, ...Parameters<typeof startProxy>]>([
-  ['sends strangers to a login page', 302, '', { location: 'https://login.example/start' }],
+  ['sends strangers to a login page', 302, '', { location: 'https://127.0.0.1:1/start' }],
   ['does not know the path', 404, 'Not Found'],
   ['refuses strangers', 403, 'Forbidden'],
 ])('a proxy that %s is asked once, and then gets the token', async (_, ...response) => {
