@@ -11,7 +11,7 @@ export interface MemberRequest {
   readonly isUrgent?: boolean;
   /** Such a request keeps the host registered, and so does not wait behind the requests that programs have caused. */
   readonly isRecovery?: boolean;
-  /** Whether the agent asks for a caller on another machine, whom a member on loopback refuses by default. */
+  /** This field says whether the agent asks for a caller on another machine, whom a member on loopback refuses by default. */
   readonly isForRemoteCaller?: boolean;
   readonly signal?: AbortSignal | undefined;
 }

@@ -22,7 +22,7 @@ export function systemRoutes(address = '0.0.0.0'): string {
   }
 }
 
-/** Whether a response to the address goes directly to a bridge of a container engine. */
+/** Returns whether a response to the address goes directly to a bridge of a container engine. */
 export function isOnEngineBridge(address: string, table: string): boolean {
   return engineBridge.test(directInterfaceTo(address, table));
 }

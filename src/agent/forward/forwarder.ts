@@ -31,7 +31,7 @@ export interface HostRequest {
   readonly body: Buffer;
   /** The caller's own token. An empty token stands for none, and the agent's token does not replace it. */
   readonly token: string | undefined;
-  /** Whether the caller is on this host, or in one of its containers. */
+  /** This field says whether the caller is on this host, or in one of its containers. */
   readonly isLocal: boolean;
   readonly isFromOwnPage: boolean;
   /** This signal is aborted when the caller has gone. */

@@ -15,7 +15,7 @@ export interface AgentRequest {
   readonly query: URLSearchParams;
   /** The caller's own token, as in `HostRequest`. The agent's token is not filled in. */
   readonly token?: string | undefined;
-  /** Whether the caller is on another machine, and so must prove its rights. */
+  /** This field says whether the caller is on another machine, and so must prove its rights. */
   readonly isRemote?: boolean;
   readonly body: Buffer;
   /** The header `Accept`, which chooses the format of `agent/health/service`. */

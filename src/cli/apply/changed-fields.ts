@@ -83,7 +83,7 @@ export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined)
   return keepsFindings ? { ...entry.body, metadata: record.metadata } : entry.body;
 }
 
-/** Whether an address has a secret, or a check can have headers or a body. No read returns these parts. */
+/** Returns whether an address has a secret, or a check can have headers or a body. No read returns these parts. */
 export function hasHiddenParts({ complete }: FileEntry): boolean {
   return Object.values(complete.interfaces).some(hasSecret) || (complete.checks ?? []).some(canHaveHiddenParts);
 }

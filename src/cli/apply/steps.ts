@@ -44,7 +44,7 @@ export interface Step {
   readonly hasHiddenParts: boolean;
   /** A mistake in the entry that the response to `write` does not report. */
   readonly warning?: string | null;
-  /** Whether the step ends the command, so that no other step may begin. */
+  /** This field says whether the step ends the command, so that no other step may begin. */
   readonly isRefusal?: true;
   /** The services whose earlier steps must be written first. */
   readonly follows?: readonly string[];

@@ -35,7 +35,7 @@ export interface CopySettings {
   /** It is `null` if a dry run has no member to ask. */
   readonly manifest: ConsulApi | null;
   readonly isDryRun: boolean;
-  /** Whether the instances that were deregistered in Manifest are copied again. */
+  /** This field says whether the instances that were deregistered in Manifest are copied again. */
   readonly overwrites: boolean;
   readonly validSeconds: number;
   /** It is called when the token may not change an instance. Only that instance fails. */

@@ -37,7 +37,7 @@ const effect = 'A program that reads a missing key gets 404, and can start witho
 const identity = z.object({ kind: z.string(), admin: z.boolean(), write_keys: z.array(z.string()).optional() });
 
 export interface KeysSettings {
-  /** Whether the keys of Consul also replace those that have been changed or deleted in Manifest. */
+  /** This field says whether the keys of Consul also replace those that have been changed or deleted in Manifest. */
   readonly overwrites: boolean;
   readonly io: CommandIo;
 }

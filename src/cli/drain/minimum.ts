@@ -22,7 +22,7 @@ import { probeUnchecked } from './unchecked-instances.ts';
 
 const namesOf = (instances: readonly InstanceRecord[]): string => formatList(instances.map(instanceLabel), { most: 3 });
 
-/** Whether two ids at one address are two processes, as behind a load balancer. */
+/** Returns whether two ids at one address are two processes, as behind a load balancer. */
 function runsBeside(own: InstanceRecord, other: InstanceRecord): boolean {
   return sendsOwnHeartbeats(other) ? sharesAddress(own, [other]) : haveOwnHosts(own, other);
 }

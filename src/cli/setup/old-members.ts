@@ -18,7 +18,7 @@ export interface Sighting {
   readonly node: string;
   /** `null` for a member that belongs to no cluster yet. */
   readonly identity: string | null;
-  /** Whether the member has a leader, which means that a majority of its cluster runs. */
+  /** This field says whether the member has a leader, which means that a majority of its cluster runs. */
   readonly isReady: boolean;
 }
 

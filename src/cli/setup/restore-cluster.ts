@@ -60,7 +60,7 @@ class Restore {
   readonly #flags: ServeFlags;
   readonly #isUnfinished = existsSync(unfinishedMarkIn(this.#member.dataDir));
   readonly #progress: Progress | undefined;
-  /** Whether an interrupted run has made the earlier data safe, so that the data directory holds nothing of value. */
+  /** This field says whether an interrupted run has made the earlier data safe, so that the data directory holds nothing of value. */
   readonly #isCleared: boolean;
 
   constructor(path: string, flags: ServeFlags) {

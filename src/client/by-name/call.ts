@@ -139,12 +139,12 @@ export class BalancedCall {
     return undefined;
   }
 
-  /** Whether the request may be sent again although an instance may have seen it. */
+  /** Returns whether the request may be sent again although an instance may have seen it. */
   get isSafe(): boolean {
     return this.#isSafe;
   }
 
-  /** Whether the call would continue at a working instance if its current attempt timed out now. */
+  /** Returns whether the call would continue at a working instance if its current attempt timed out now. */
   get mayMoveOn(): boolean {
     const [target, attempts] = [this.#target, this.#attempts];
     if (!this.#isSafe || this.#isBodyUsed?.() || target === this.#owner || this.#balancer.budget.isEmpty) return false;

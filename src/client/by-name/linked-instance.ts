@@ -51,7 +51,7 @@ export class LinkedInstance {
     return substitute;
   }
 
-  /** Whether the call may go on by name after this instance has seen it. */
+  /** Returns whether the call may go on by name after this instance has seen it. */
   get mayLeave(): boolean {
     return this.#stage !== 'final';
   }

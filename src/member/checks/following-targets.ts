@@ -17,7 +17,7 @@ import { aimedAt, senderOf, vetTargets } from './check-origin.ts';
 
 interface Derivation {
   readonly body: CheckBody;
-  /** Whether the interface has a loopback host, which the target has replaced by the machine that registered. */
+  /** This field says whether the interface has a loopback host, which the target has replaced by the machine that registered. */
   readonly isAimed: boolean;
 }
 
@@ -85,7 +85,7 @@ export async function withFollowingTargets(
   });
 }
 
-/** Whether a moved check would send anything that reads hide. A query that comes from the interface does not move. */
+/** Returns whether a moved check would send anything that reads hide. A query that comes from the interface does not move. */
 function carriesSecrets({ headers = {}, body, target }: Check, derivation: Derivation): boolean {
   const hasSecretQuery = derivation.body.target !== undefined && shownTarget(target) !== target;
   return Object.keys(headers).length > 0 || Boolean(body) || hasSecretQuery;

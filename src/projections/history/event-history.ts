@@ -187,7 +187,7 @@ export function memoryReplacedBy(event: RegistryEvent): number {
   return previous ? memoryOfHeader(previous.registration) : 0;
 }
 
-/** Whether an instance became unhealthy, expired or crashed. */
+/** Returns whether an instance became unhealthy, expired or crashed. */
 export function isFailure(event: RegistryEvent): boolean {
   const { type, instance } = eventHeaderOf(event);
   return type === 'expired' || (type === 'status' && instance.status === 'unhealthy') || isCrash(event);

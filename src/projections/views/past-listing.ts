@@ -43,7 +43,7 @@ export class PastListing implements ListedIds {
     this.revision++;
   }
 
-  /** Whether a process has several ids, which a report counts once. */
+  /** Returns whether a process has several ids, which a report counts once. */
   get hasEarlierIds(): boolean {
     return this.#group().size > 0;
   }

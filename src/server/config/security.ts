@@ -31,12 +31,12 @@ export function anonymousOf({ anonymous, secure, authTokens }: AccessOptions): A
   return anonymous || (secure ? 'none' : authTokens ? 'read' : 'write');
 }
 
-/** Whether the member is secured only because it listens beyond loopback. */
+/** Returns whether the member is secured only because it listens beyond loopback. */
 export function isSecuredByDefault({ secure, isAccessChosen }: MemberOptions): boolean {
   return secure && !isAccessChosen;
 }
 
-/** Whether the member of a data directory had `secure` at its last start, or `undefined` if the directory does not say. */
+/** Returns whether the member of a data directory had `secure` at its last start, or `undefined` if the directory does not say. */
 export function wasSecured(dataDir: string): boolean | undefined {
   const recorded = forRestoreIn(dataDir);
   return recorded && recorded.options?.secure === true;

@@ -24,7 +24,7 @@ export async function fetchFromIssuer(url: string, request: IssuerRequest, ca: s
   return fetch(url, { ...request, redirect: 'manual' });
 }
 
-/** Whether a response says only that the issuer cannot serve the request now. It then proves nothing about a token. */
+/** Returns whether a response says only that the issuer cannot serve the request now. It then proves nothing about a token. */
 export function isOutage({ status }: Response): boolean {
   return status >= 500 || status === 408 || status === 429;
 }

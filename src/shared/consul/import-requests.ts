@@ -13,7 +13,7 @@ const copy = z.strictObject({
   service: z.unknown(),
   /** The reason of the maintenance in Consul, or `null` without a maintenance. */
   maintenance: z.string().nullable(),
-  /** Whether a check of the node fails, so that the instance must have no copy. */
+  /** This field says whether a check of the node fails, so that the instance must have no copy. */
   is_node_down: z.boolean(),
   /** Consul's `CreateIndex`, which changes if the instance is deregistered there and registers again. */
   create_index: z.number().default(0),
@@ -22,7 +22,7 @@ const copy = z.strictObject({
 const request = z.strictObject({
   instances: z.array(copy).max(batchLimits.maxItems),
   dry_run: z.boolean(),
-  /** Whether the instances that were deregistered in Manifest are copied again. */
+  /** This field says whether the instances that were deregistered in Manifest are copied again. */
   overwrite: z.boolean().default(false),
 });
 

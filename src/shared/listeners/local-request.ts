@@ -13,9 +13,9 @@ export interface IncomingRequest {
 
 /** What counts as local besides a direct request from loopback. */
 export interface LocalScope {
-  /** Whether a connection from outside loopback comes from this machine. */
+  /** This field says whether a connection from outside loopback comes from this machine. */
   readonly includes?: (socket: IncomingRequest['socket']) => boolean;
-  /** Whether a host agent may have forwarded the request, if its own caller was local. */
+  /** This field says whether a host agent may have forwarded the request, if its own caller was local. */
   readonly allowsAgents?: boolean;
 }
 

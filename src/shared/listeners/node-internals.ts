@@ -45,7 +45,7 @@ export function isPausedByHttpServer(socket: HttpSocket): boolean {
   return socket._paused === true;
 }
 
-/** Whether the next byte of a socket's input belongs to the head of a request. */
+/** Returns whether the next byte of a socket's input belongs to the head of a request. */
 export function isBetweenBodies({ parser }: HttpSocket): boolean {
   return parser?.incoming === null || parser?.incoming?.complete === true;
 }

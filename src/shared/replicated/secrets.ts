@@ -95,7 +95,7 @@ export function hasSecret(text: string): boolean {
   return hideSecrets(text) !== text;
 }
 
-/** Whether an address or a target comes from a read that has hidden a part of it. */
+/** Returns whether an address or a target comes from a read that has hidden a part of it. */
 export function lacksSecret(text: string): boolean {
   return text.includes(hiddenMark) && shownTarget(text.replaceAll(hiddenMark, 'a1'.repeat(8))).includes(hiddenMark);
 }

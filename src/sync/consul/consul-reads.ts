@@ -5,7 +5,7 @@ import { type ConsulApi, type ConsulResponse, exampleConsulUrl, readBody } from 
 
 export interface Visible<T> {
   readonly value: T;
-  /** Whether Consul has omitted something that the token may not read. Consul reports that from 1.11 on. */
+  /** This field says whether Consul has omitted something that the token may not read. Consul reports that from 1.11 on. */
   readonly isFiltered: boolean;
 }
 

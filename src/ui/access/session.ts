@@ -10,7 +10,7 @@ interface Session {
   readonly identity: IdentityRecord;
   /** Whether the person signed in at an OpenID provider, and did not paste the token. */
   readonly isFromProvider?: boolean;
-  /** Whether the browser has stored the mark of this sign-in. It cannot if it blocks `localStorage`. */
+  /** This field says whether the browser has stored the mark of this sign-in. It cannot if it blocks `localStorage`. */
   readonly isMarked?: boolean;
 }
 

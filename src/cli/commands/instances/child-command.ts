@@ -162,7 +162,7 @@ export class ChildCommand {
     return writeReason(signal === null ? { kind: 'exit', code: String(exitCode) } : { kind: 'killed', signal });
   }
 
-  /** Whether the command has ended by itself after a stop signal, and so has handled that signal. */
+  /** Returns whether the command has ended by itself after a stop signal, and so has handled that signal. */
   get hasHandledStop(): boolean {
     return this.#stoppedBy !== null && this.#endedBySignal === null;
   }

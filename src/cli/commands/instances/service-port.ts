@@ -15,7 +15,7 @@ import { type ConnectResult, pauseMs, takesDatagrams, tryConnection } from './ac
 const limitMs = { failed: 10_000, refused: 60_000 };
 
 export interface ServicePort extends Address {
-  /** Whether the interface does not show its protocol, as in `statsd=10.0.0.7:8125`. */
+  /** This field says whether the interface does not show its protocol, as in `statsd=10.0.0.7:8125`. */
   readonly mayBeUdp: boolean;
 }
 

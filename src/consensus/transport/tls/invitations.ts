@@ -28,7 +28,7 @@ const invitationPattern = /^mjt_([\w-]{43})\.([\w-]{32})$/;
 
 export const isInvitation = (text: string) => invitationPattern.test(text);
 
-/** Whether a member with this secret has issued the invitation. */
+/** Returns whether a member with this secret has issued the invitation. */
 export function isInvitationOf(invitation: string, secret: string, clusterId: string): boolean {
   return invitationPattern.exec(invitation)?.[1] === fingerprintOf(deriveAuthorityKey(secret, clusterId));
 }

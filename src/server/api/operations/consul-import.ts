@@ -187,7 +187,7 @@ class RefusedCheckError extends RegistryError {
   }
 }
 
-/** Whether an instance of Manifest is the process that Consul lists: it has the same id on the same node, or the same port. */
+/** Returns whether an instance of Manifest is the process that Consul lists: it has the same id on the same node, or the same port. */
 function isSameProcess(original: Instance, wanted: ConsulDefinition, node: InstanceCopy['node']): boolean {
   const shown = shownService(original);
   if (!shown) return false;

@@ -20,7 +20,7 @@ export class ImportedInstances {
     this.#options = options;
   }
 
-  /** Whether this registration of Consul was copied before. Call it after a read that has caught up. */
+  /** Returns whether this registration of Consul was copied before. Call it after a read that has caught up. */
   async has(copy: InstanceCopy, id: string): Promise<boolean> {
     const query = { key: keyOf(copy, id), isPrefix: false };
     const { entries } = await this.#keys.read(query, { ...this.#options, consistency: 'stale', reserve: undefined });

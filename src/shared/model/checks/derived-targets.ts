@@ -11,7 +11,7 @@ import type { Registration } from '../../replicated/records.ts';
 
 type Interfaces = Registration['interfaces'];
 
-/** Whether a check, as its client sends it, takes its target from an interface. */
+/** Returns whether a check, as its client sends it, takes its target from an interface. */
 export function usesInterface({ target }: CheckBody): boolean {
   return !target || target.startsWith('/');
 }

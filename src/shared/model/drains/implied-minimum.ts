@@ -41,7 +41,7 @@ export function findSiblings<Each extends AnyInstance>(
   return findAlike(own, instances).filter((each) => !ids.includes(registrationOf(each).id));
 }
 
-/** Whether two instances are surely different processes. An id at the same site may be a worker, or an earlier id. */
+/** Returns whether two instances are surely different processes. An id at the same site may be a worker, or an earlier id. */
 export function runsElsewhere(own: AnyInstance, other: AnyInstance): boolean {
   const placeOf = (each: AnyInstance) => siteOf(locatedOf(each)) ?? serverOf(each);
   return placeOf(own) === undefined || placeOf(own) !== placeOf(other);

@@ -67,7 +67,7 @@ export function withImportMark<Service extends Pick<ConsulService, 'others'>>(
   return { ...service, others: { ...service.others, ImportMark: mark } };
 }
 
-/** Whether a node of Consul and a node of Manifest are the same machine. */
+/** Returns whether a node of Consul and a node of Manifest are the same machine. */
 export function isCopyOfNode(ofConsul: ShownNode, own: ShownNode): boolean {
   return ofConsul.address === own.address || ofConsul.name.toLowerCase() === own.name.toLowerCase();
 }
