@@ -145,6 +145,8 @@ export const levelFor = {
   distinctHolders: 16,
   /** Snapshots store the claims of environments that outlast the instances of a service. */
   keptClaims: 16,
+  /** Members exchange the failed calls across a boundary, and count them only for the caller. */
+  crossingCalls: 16,
   /** The drain of a node can have a separate minimum for each service, such as the one that a restart implies. */
   serviceMinimums: 16,
   /** Each claim, session and leadership of a restored backup blocks its own lock for its ttl. */
