@@ -46,7 +46,7 @@ export const background: readonly string[] = [
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
 export const onEachNode: readonly string[] = [
   'test/shared/listeners/node-internals.gate.test.ts',
-  'test/server/api/admission/socket-turns.gate.test.ts',
+  'test/server/api/admission/socket-queues.gate.test.ts',
   'test/server/api/admission/stuck-clients.gate.test.ts',
   'test/server/api/grpc/grpc-clients.gate.test.ts',
   'test/server/api/grpc/protocol/client-connection.gate.test.ts',

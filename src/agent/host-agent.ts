@@ -2,6 +2,7 @@ import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
 import { openFilesLimit } from '../shared/base/runtime/open-files.ts';
+import { Sequence } from '../shared/base/sequence.ts';
 import { errorText } from '../shared/base/text/error-text.ts';
 import { textHeaders } from '../shared/consul/agent-api.ts';
 import { claimParameter } from '../shared/model/nodes/hosted.ts';
@@ -79,8 +80,8 @@ export class HostAgent {
   #watches: RunningWatches | null = null;
   #comparing: AbortController | null = null;
   #starting: Promise<void> | null = null;
-  /** The start, the reloads and the stop run one after the other. This is the latest of them. */
-  #latest: Promise<unknown> = Promise.resolve();
+  /** The start, the reloads and the stop run one after the other. */
+  readonly #lifecycle = new Sequence();
   #isStopped = false;
 
   constructor(options: HostAgentOptions) {
@@ -145,7 +146,7 @@ export class HostAgent {
 
   /** It does not wait for a member. @throws if the agent cannot start; nothing is left running then */
   async start(): Promise<void> {
-    this.#starting = this.#inTurn(() => this.#start());
+    this.#starting = this.#lifecycle.run(() => this.#start());
     try {
       await this.#starting;
     } catch (error) {
@@ -215,7 +216,7 @@ export class HostAgent {
     const { log } = this.#options;
     if (cause) log.warn({ cause }, 'the token file cannot be used, so the agent keeps its last token');
     else log.info({}, 'the token file can be used again');
-    void this.#inTurn(async () => {
+    void this.#lifecycle.run(async () => {
       if (!this.#isStopped) this.#services.showTokenProblem(cause);
     });
   }
@@ -223,27 +224,29 @@ export class HostAgent {
   /** Reads the files again. @throws if a file has an error; nothing has changed then */
   reload(): Promise<void> {
     const { readConfig, log } = this.#options;
-    return this.#inTurn(async () => {
-      if (this.#isStopped) throw new Error('The agent is stopping.');
-      const [old, read] = [this.#config, await readConfig()];
-      if (old.httpsPort !== null && read.httpsError) throw read.httpsError;
-      const fixed = Object.keys(fixedSettings) as (keyof typeof fixedSettings)[];
-      const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
-      await this.#services.reload(config);
-      this.#config = config;
-      if (config.tls) this.#http.replaceTls(config.tls);
-      const isFollowed = (name: string) =>
-        name === 'address' && old.addressRule && read.address === this.#services.address;
-      const changed = fixed.filter((name) => !isFollowed(name) && !isDeepStrictEqual(old[name], read[name]));
-      const settings = [...new Set(changed.map((name) => fixedSettings[name]))];
-      if (settings.length > 0) log.warn({ settings }, 'these settings change only when the agent restarts');
-      this.#runWatches();
-      if (old.datacenter !== config.datacenter) this.#compareDatacenter();
-      log.info({ files: config.files.length, services: config.services.length }, 'the configuration is reloaded');
-    }).catch((error: unknown) => {
-      log.error({ reason: errorText(error) }, 'cannot reload the configuration, so the earlier one stays in effect');
-      throw error;
-    });
+    return this.#lifecycle
+      .run(async () => {
+        if (this.#isStopped) throw new Error('The agent is stopping.');
+        const [old, read] = [this.#config, await readConfig()];
+        if (old.httpsPort !== null && read.httpsError) throw read.httpsError;
+        const fixed = Object.keys(fixedSettings) as (keyof typeof fixedSettings)[];
+        const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
+        await this.#services.reload(config);
+        this.#config = config;
+        if (config.tls) this.#http.replaceTls(config.tls);
+        const isFollowed = (name: string) =>
+          name === 'address' && old.addressRule && read.address === this.#services.address;
+        const changed = fixed.filter((name) => !isFollowed(name) && !isDeepStrictEqual(old[name], read[name]));
+        const settings = [...new Set(changed.map((name) => fixedSettings[name]))];
+        if (settings.length > 0) log.warn({ settings }, 'these settings change only when the agent restarts');
+        this.#runWatches();
+        if (old.datacenter !== config.datacenter) this.#compareDatacenter();
+        log.info({ files: config.files.length, services: config.services.length }, 'the configuration is reloaded');
+      })
+      .catch((error: unknown) => {
+        log.error({ reason: errorText(error) }, 'cannot reload the configuration, so the earlier one stays in effect');
+        throw error;
+      });
   }
 
   #compareDatacenter(): void {
@@ -266,7 +269,7 @@ export class HostAgent {
   async leaveOnTerminate(): Promise<boolean> {
     if (!this.#config.leavesOnTerminate) return false;
     try {
-      await this.#inTurn(() => this.#services.leave());
+      await this.#lifecycle.run(() => this.#services.leave());
       return true;
     } catch (error) {
       this.#options.log.warn(
@@ -279,12 +282,12 @@ export class HostAgent {
 
   /** Deregisters the containers, because the machine shuts down. */
   noteShutdown(): Promise<void> {
-    return this.#inTurn(() => this.#services.noteShutdown());
+    return this.#lifecycle.run(() => this.#services.noteShutdown());
   }
 
   /** Stops the agent, and deregisters nothing. */
   stop(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#lifecycle.run(async () => {
       if (this.#isStopped) return;
       this.#isStopped = true;
       this.#comparing?.abort();
@@ -293,11 +296,5 @@ export class HostAgent {
       await this.#services.stop();
       await this.#forwarding.stop();
     });
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#latest.then(work);
-    this.#latest = done.catch(() => {});
-    return done;
   }
 }

@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { isLoopback } from '../shared/base/loopback.ts';
+import { withoutBrackets } from '../shared/base/text/brackets.ts';
 import { errorText } from '../shared/base/text/error-text.ts';
 import { endpointText } from '../shared/replicated/endpoints.ts';
 import type { AgentLog } from './agent-log.ts';
@@ -89,7 +90,7 @@ export function isOwnUrl(url: string, { httpAddresses, httpPort, httpsAddresses,
 function leadsTo(url: string, addresses: readonly string[], ownPort: number | null): boolean {
   const { hostname, port, protocol } = new URL(url);
   if (Number(port || (protocol === 'https:' ? 443 : 80)) !== ownPort) return false;
-  const host = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
+  const host = hostname === 'localhost' ? '127.0.0.1' : withoutBrackets(hostname);
   if (addresses.includes(host)) return true;
   if (!addresses.some(isEveryInterface)) return false;
   return isLoopback(host) || hasAddress(host);

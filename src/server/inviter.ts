@@ -11,10 +11,11 @@ import { isNewLearner, memberRoleOf } from '../member/membership/membership-keep
 import { isLoopback } from '../shared/base/loopback.ts';
 import { bestSource, interfaceAddresses } from '../shared/base/own-address.ts';
 import { removeCommand } from '../shared/model/advice/advice-text.ts';
+import { endpointText } from '../shared/replicated/endpoints.ts';
 import { RegistryError } from '../shared/replicated/errors.ts';
 import type { Identity } from './api/access/identity.ts';
 import type { Invitation, InvitationRequest } from './api/api-options.ts';
-import { addressOf, isEveryInterface } from './config/addresses.ts';
+import { isEveryInterface } from './config/addresses.ts';
 import { inheritedOptionsOf, type NamedOptions } from './config/inheritance.ts';
 import { isHostAndPort, nodeName } from './config/option-schemas.ts';
 import type { MemberOptions } from './config/options.ts';
@@ -232,10 +233,10 @@ export function reachableAddress({ peers, nodeId, peerHost, restAddress }: Membe
   const configured = peers.get(nodeId) ?? '';
   const { host, port } = parseAddress(configured);
   if (!isLoopback(host) || isLoopback(peerHost) || peers.size > 1) return configured;
-  if (!isEveryInterface(peerHost)) return addressOf(peerHost, port);
+  if (!isEveryInterface(peerHost)) return endpointText({ host: peerHost, port });
   const { hostname } = new URL(restAddress);
   if (!isLoopback(hostname)) return `${hostname}:${port}`;
-  return addressOf(publicAddress() ?? host, port);
+  return endpointText({ host: publicAddress() ?? host, port });
 }
 
 /** The first address of this machine that other machines may reach. */

@@ -2,13 +2,13 @@ import { setImmediate } from 'node:timers';
 import type { Clock } from '../shared/base/clock.ts';
 import { systemClock } from '../shared/base/runtime/system-facilities.ts';
 
-/** This many turns of the event loop are enough to write, commit and apply whatever a timer has started. */
-const turnsPerTimer = 8;
+/** This many iterations of the event loop are enough to write, commit and apply whatever a timer has started. */
+const iterationsPerTimer = 8;
 
 /** The most that the clock may run past a due timer. Any further delay counts as a pause of the process. */
 const maxLateMs = 50;
 
-const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
 interface Timer {
   readonly atMs: number;
@@ -29,7 +29,7 @@ export class MovableClock implements Clock {
   readonly #timers = new Set<Timer>();
   #aheadMs = 0;
   #pausedMs = 0;
-  /** Whether work was scheduled for the next turn of the event loop. */
+  /** Whether work was scheduled for the next iteration of the event loop. */
   #isBusy = false;
 
   monotonicMs(): number {
@@ -67,10 +67,10 @@ export class MovableClock implements Clock {
     for (let next = this.#next(); next && next.atMs <= untilMs; next = this.#next()) {
       this.#moveTo(next.atMs);
       this.#run(next);
-      await nextTurn();
-      // The extra turns are skipped for timers that start no work. Most start none, and an hour has 36,000 timers.
+      await nextIteration();
+      // The extra iterations are skipped for timers that start no work. Most start none, and an hour has 36,000 timers.
       if (!this.#isBusy) continue;
-      for (let turn = 1; turn < turnsPerTimer; turn++) await nextTurn();
+      for (let iteration = 1; iteration < iterationsPerTimer; iteration++) await nextIteration();
       this.#isBusy = false;
     }
     this.#moveTo(untilMs);

@@ -7,7 +7,7 @@ interface Timer {
 }
 
 /** How many turns of the event loop a step lasts: enough for a message to arrive, be written and be answered. */
-const turnsPerStep = 8;
+const iterationsPerStep = 8;
 
 /**
  * Time that goes on only when a test says so. What is to happen at once happens in the next turn of the real event loop,
@@ -48,7 +48,7 @@ export class HandClock implements Clock {
       const due = this.#timers.filter(({ atMs }) => atMs <= this.#nowMs).sort((a, b) => a.atMs - b.atMs);
       this.#timers = this.#timers.filter(({ atMs }) => atMs > this.#nowMs);
       for (const { callback } of due) callback();
-      for (let turn = 0; turn < turnsPerStep; turn++) await new Promise((resolve) => setImmediate(resolve));
+      for (let turn = 0; turn < iterationsPerStep; turn++) await new Promise((resolve) => setImmediate(resolve));
     }
   }
 

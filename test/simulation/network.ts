@@ -1,7 +1,7 @@
 import type { NodeId } from '../../src/consensus/raft/types.ts';
+import type { PeerChannel } from '../../src/consensus/transport/channels.ts';
 import { Directions } from '../../src/consensus/transport/directions.ts';
-import type { PeerLane } from '../../src/consensus/transport/lanes.ts';
-import { laneOf } from '../../src/consensus/transport/limits.ts';
+import { channelOf } from '../../src/consensus/transport/limits.ts';
 import { MemoryNetwork } from '../../src/consensus/transport/memory-transport.ts';
 import type {
   ConnectionProblem,
@@ -24,14 +24,14 @@ export interface LinkCondition {
   late: number;
   /** This share of the messages arrives twice, except those whose sender relies on at-most-once delivery. */
   duplicates: number;
-  /** Each lane carries log entries and snapshots at this rate. Other messages wait behind them. */
+  /** Each channel carries log entries and snapshots at this rate. Other messages wait behind them. */
   bytesPerSecond: number;
 }
 
 interface Link extends LinkCondition {
   lastArrivalMs: number;
-  /** When all that was sent has left the queue of each lane. */
-  readonly busyUntilMs: Record<PeerLane, number>;
+  /** When all that was sent has left the queue of each channel. */
+  readonly busyUntilMs: Record<PeerChannel, number>;
   /** Refused appends in the current second. */
   readonly refusals: { second: number; count: number; appends: number };
 }
@@ -174,10 +174,10 @@ export class SimulatedNetwork {
   }
 
   #queueMs({ busyUntilMs, bytesPerSecond }: Link, message: PeerMessage): number {
-    const lane = laneOf(message);
+    const channel = channelOf(message);
     const { nowMs } = this.#world;
-    busyUntilMs[lane] = Math.max(busyUntilMs[lane], nowMs) + (1_000 * payloadBytesOf(message)) / bytesPerSecond;
-    return busyUntilMs[lane] - nowMs;
+    busyUntilMs[channel] = Math.max(busyUntilMs[channel], nowMs) + (1_000 * payloadBytesOf(message)) / bytesPerSecond;
+    return busyUntilMs[channel] - nowMs;
   }
 
   #thisSecond({ refusals }: Link): Link['refusals'] {
@@ -285,8 +285,8 @@ class ProcessTransport implements Transport {
     return this.#inner.send(to, message);
   }
 
-  queuedBytes(to: NodeId, lane?: PeerLane): number {
-    return this.#inner.queuedBytes(to, lane);
+  queuedBytes(to: NodeId, channel?: PeerChannel): number {
+    return this.#inner.queuedBytes(to, channel);
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { isLocalBridge, stableAddress } from '../../shared/base/own-address.ts';
+import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import { isEveryInterface } from '../listening.ts';
 import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import { evaluateTemplates, TemplateError } from './address-templates.ts';
@@ -89,9 +90,7 @@ function ipAddresses(settings: Settings, name: ReadSetting, machine: Machine): r
   if (!text) return [];
   const words = withoutTemplates(text, name, settings.placeOf(name), machine).match(/\S+/g) ?? [];
   const isListener = name.startsWith('addresses.');
-  const addresses = words
-    .filter((word) => !(isListener && word.startsWith('unix://')))
-    .map((word) => word.replace(/^\[(.*)\]$/, '$1'));
+  const addresses = words.filter((word) => !(isListener && word.startsWith('unix://'))).map(withoutBrackets);
   if (words.length > 0 && addresses.every((address) => isIP(address) !== 0)) return addresses;
   throw settings.error(
     name,

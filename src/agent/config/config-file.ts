@@ -1,14 +1,9 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { parseJsonText } from '../../shared/base/text/json-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { placeIn } from '../../shared/base/text/saved-text.ts';
-import {
-  isObject,
-  type Mistake,
-  plain,
-  refuseWrongBlocks,
-  type Written,
-} from '../../shared/consul/file-definitions.ts';
+import { type Mistake, plain, refuseWrongBlocks, type Written } from '../../shared/consul/file-definitions.ts';
 import { type HclDocument, hclLimits, parseHcl } from '../../shared/consul/hcl/parser.ts';
 import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
 import { ConfigError, type ConfigLocation, type Remark } from './agent-config.ts';

@@ -1,10 +1,10 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { parseUrl } from '../../shared/base/parse-url.ts';
 import { parseCheckDefinition, parseService } from '../../shared/consul/definitions.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
 import {
   checkBodyOf,
   checksOfService,
-  isObject,
   listIn,
   parseObjects,
   plain,

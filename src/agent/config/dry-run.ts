@@ -1,8 +1,9 @@
 import { basename } from 'node:path';
+import { isObject } from '../../shared/base/is-object.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
-import { isObject, listIn, textIn } from '../../shared/consul/file-definitions.ts';
+import { listIn, textIn } from '../../shared/consul/file-definitions.ts';
 import { endpointText } from '../../shared/replicated/endpoints.ts';
 import type { AgentConfig, Remark, ServiceDefault } from './agent-config.ts';
 import { placeText } from './config-file.ts';

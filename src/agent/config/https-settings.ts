@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { expiryWarning } from '../../client/calls/expiry-warnings.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { splitCertificates } from '../../shared/base/trust.ts';
 import { listenAddresses } from './addresses.ts';
 import { type AgentConfig, type AgentTls, ConfigError, type Remark } from './agent-config.ts';
 import type { Machine } from './machine.ts';
@@ -108,8 +109,8 @@ function readAt(settings: Settings, name: ReadSetting, read: (path: string) => s
 }
 
 function certificatesAt(path: string): string {
-  const found = textAt(path).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
-  if (!found) throw new Error(`${path} has no certificate`);
+  const found = splitCertificates(textAt(path));
+  if (found.length === 0) throw new Error(`${path} has no certificate`);
   return found.map((each) => new X509Certificate(each).toString()).join('');
 }
 

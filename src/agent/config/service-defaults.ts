@@ -1,8 +1,9 @@
 /** Reads `service_defaults`, with which an operator gives a check and meta to the services of a name. */
 
+import { isObject } from '../../shared/base/is-object.ts';
 import { parseMeta } from '../../shared/consul/definitions.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
-import { isObject, listIn, plain, valueIn, type Written } from '../../shared/consul/file-definitions.ts';
+import { listIn, plain, valueIn, type Written } from '../../shared/consul/file-definitions.ts';
 import { metaProblems } from '../../shared/consul/mapping.ts';
 import { environmentKey } from '../../shared/replicated/consul/meta.ts';
 import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';

@@ -1,4 +1,5 @@
-import { isObject, type Written } from '../../shared/consul/file-definitions.ts';
+import { isObject } from '../../shared/base/is-object.ts';
+import type { Written } from '../../shared/consul/file-definitions.ts';
 import { nearestName } from '../../shared/replicated/validation/nearest-name.ts';
 import type { ConfigError, ConfigLocation, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt } from './config-file.ts';

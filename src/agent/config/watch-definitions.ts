@@ -1,5 +1,6 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
-import { isObject, listIn, textIn, valueIn, type Written } from '../../shared/consul/file-definitions.ts';
+import { listIn, textIn, valueIn, type Written } from '../../shared/consul/file-definitions.ts';
 import { checkJson } from '../../shared/replicated/validation/json-values.ts';
 import type { ConfiguredWatch, Remark } from './agent-config.ts';
 import type { ConfigFile } from './config-file.ts';

@@ -153,7 +153,7 @@ export class HttpFront {
       socket.off('close', end);
       if (!response.writableFinished) gone.abort(new Error('the caller has gone'));
     };
-    // A pipelined response that still waits for its turn gets no event when its connection closes.
+    // A pipelined response that still waits in the queue gets no event when its connection closes.
     socket.setMaxListeners(0).once('close', end);
     response.once('close', end);
     try {

@@ -13,7 +13,7 @@ export class RequestLane {
   async run<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free--;
-    else await this.#turn(signal);
+    else await this.#waitForPlace(signal);
     try {
       return await work();
     } finally {
@@ -23,7 +23,7 @@ export class RequestLane {
     }
   }
 
-  #turn(signal: AbortSignal): Promise<void> {
+  #waitForPlace(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const begin = () => {
         this.#waiting.delete(begin);

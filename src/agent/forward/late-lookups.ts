@@ -33,7 +33,7 @@ export class LateLookups {
   }
 
   /** Resolves when another lookup has ended, or when the signal is aborted. */
-  waitForTurn(signal: AbortSignal): Promise<void> {
+  waitForPlace(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       let stopListening = () => {};
       const begin = () => {
@@ -46,8 +46,8 @@ export class LateLookups {
     });
   }
 
-  /** Gives the turn of a lookup that has ended to the one that has waited longest. */
-  passTurn(): void {
+  /** Gives the place of a lookup that has ended to the one that has waited longest. */
+  passPlace(): void {
     const [next] = this.#waiting;
     next?.();
   }

@@ -1,6 +1,7 @@
 /** Gives the environment of the host to the registrations and the call reports that the agent only forwards. */
 
-import { isObject, valueIn, type Written, without } from '../../shared/consul/file-definitions.ts';
+import { isObject } from '../../shared/base/is-object.ts';
+import { valueIn, type Written, without } from '../../shared/consul/file-definitions.ts';
 import { inOwnEnvironment } from '../../shared/model/own-environment.ts';
 import { environmentIn, environmentKey } from '../../shared/replicated/consul/meta.ts';
 import type { Environment } from '../../shared/replicated/records.ts';

@@ -33,7 +33,7 @@ export class Recovery {
     return isUrgent;
   }
 
-  /** Frees the lane of a lost service from a request that waits for its turn, and lets its next write skip the pace. */
+  /** Frees the queue of a lost service from a request that waits for the pace, and lets its next write skip the pace. */
   hurry(slot: Slot): void {
     if (!slot.isLostService) return;
     slot.haste = 'change';
@@ -69,11 +69,11 @@ export class Recovery {
   async write<T>(slot: Slot, signal: AbortSignal, send: () => Promise<T>): Promise<T> {
     const { haste } = slot;
     if (!haste) {
-      const sendInTurn = () => {
+      const sendAtPace = () => {
         slot.isQueued = false;
         return send();
       };
-      return whileQueued(slot, () => this.pace.run(signal, sendInTurn));
+      return whileQueued(slot, () => this.pace.run(signal, sendAtPace));
     }
     slot.haste = undefined;
     slot.cancelTimer();

@@ -2,7 +2,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isObject } from '../../shared/consul/file-definitions.ts';
+import { isObject } from '../../shared/base/is-object.ts';
 import { embeddedCheckFields } from '../../shared/consul/known-fields.ts';
 import type { Body } from '../config/agent-config.ts';
 import { parseObject } from '../json.ts';

@@ -1,5 +1,5 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
-import { isObject } from '../../shared/consul/file-definitions.ts';
 import { foundKeys } from '../../shared/model/checks/mcp-findings.ts';
 import { positionOfMcp } from '../../shared/model/checks/mcp-tools.ts';
 import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';

@@ -1,9 +1,9 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { placeIn } from '../../shared/base/text/saved-text.ts';
 import {
   checkBodyOf,
   definitionKeys,
   hasAny,
-  isObject,
   listIn,
   type Mistake,
   parseObjects,

@@ -1,4 +1,5 @@
 import { durationSecondsOf } from '../../server/config/duration.ts';
+import { isObject } from '../../shared/base/is-object.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -18,7 +19,7 @@ export function withTimesInSeconds(registration: Fields): Fields {
 }
 
 function inSeconds(object: unknown): unknown {
-  if (typeof object !== 'object' || object === null || Array.isArray(object)) return object;
+  if (!isObject(object)) return object;
   const converted = Object.entries(object).map(([field, value]) => [
     field,
     timeFields.includes(field) && typeof value === 'string' ? secondsIn(value) : value,

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { durationSecondsOf } from '../../server/config/duration.ts';
+import { maxTimerMs } from '../../shared/base/clock.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 
 /** Collects the values of an option that can be repeated. */
@@ -20,7 +21,7 @@ const dayMs = 86_400_000;
  * @param longestMs the upper limit; the default is the longest delay that `setTimeout` supports
  * @throws CommandError that names the option
  */
-export function parseDurationMs(text: string, flag: string, longestMs = 2 ** 31 - 1): number {
+export function parseDurationMs(text: string, flag: string, longestMs = maxTimerMs): number {
   const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (durationSecondsOf(text) ?? Number.NaN);
   const ms = Math.round(seconds * 1e6) / 1e3;
   if (ms >= 1 && ms <= longestMs) return ms;

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { makeDirectory, privateUmask } from '../../consensus/storage/make-directory.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
 import { redeem } from '../../consensus/transport/tls/invitations.ts';
-import { addressOf, isEveryInterface } from '../../server/config/addresses.ts';
+import { isEveryInterface } from '../../server/config/addresses.ts';
 import { parseConfig } from '../../server/config/config-file.ts';
 import { gatherOptions } from '../../server/config/given-options.ts';
 import { earlierReleaseNote } from '../../server/config/inheritance.ts';
@@ -18,6 +18,7 @@ import type { Admission, JoinRequest } from '../../server/inviter.ts';
 import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { stableAddress } from '../../shared/base/own-address.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import { givenFlags, memberOptionsFrom, ownOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
@@ -136,7 +137,7 @@ export class InvitedMember {
     const admission = (await redeem(address, invitation, (localAddress): JoinRequest => {
       beforeSpending();
       if (!isHostGiven || isEveryInterface(ownHost)) ownHost = stableAddress(localAddress);
-      ownAddress = flags.peerAddress ?? addressOf(ownHost, options.peerPort);
+      ownAddress = flags.peerAddress ?? endpointText({ host: ownHost, port: options.peerPort });
       return { nodeId: given.get('node-id')?.text, address: ownAddress, canMoveDns: true };
     })) as Admission;
     const { nodeId, inviter, clusterSecrets } = admission;
@@ -148,8 +149,8 @@ export class InvitedMember {
       // If the cluster serves clients only on loopback, the new member does so, too: only its peer port uses `ownHost`.
       ...(isHostGiven ? {} : { [admission.isPublic ? 'host' : 'peer-host']: ownHost }),
       ...(isEveryInterface(options.host) && {
-        'rest-address': `http://${addressOf(ownHost, options.restPort)}`,
-        'grpc-address': addressOf(ownHost, options.grpcPort),
+        'rest-address': `http://${endpointText({ host: ownHost, port: options.restPort })}`,
+        'grpc-address': endpointText({ host: ownHost, port: options.grpcPort }),
       }),
       ...(!given.has('auth-token-file') && authTokens && { 'auth-token-file': tokenFile }),
       ...Object.fromEntries(own.map(([name, { text }]) => [name, text])),
@@ -209,8 +210,9 @@ export class InvitedMember {
     const stored = peers.get(nodeId) ?? '';
     // The peer address follows a new host or port only if it was the listening address. Otherwise it is a NAT address
     // or a host name, and must not change.
-    const isDirect = stored === addressOf(before.peerHost, before.peerPort) && !isEveryInterface(peerHost);
-    const address = flags.peerAddress ?? (isDirect ? addressOf(peerHost, peerPort) : stored);
+    const isDirect =
+      stored === endpointText({ host: before.peerHost, port: before.peerPort }) && !isEveryInterface(peerHost);
+    const address = flags.peerAddress ?? (isDirect ? endpointText({ host: peerHost, port: peerPort }) : stored);
     if (address === stored) return;
     const listening = Object.entries(givenFlags(flags)).filter(([name]) => listenFlags.includes(name));
     const changed = {

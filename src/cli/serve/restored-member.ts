@@ -7,7 +7,7 @@ import type { MemberPlace } from '../../member/backup/backup.ts';
 import type { Backup } from '../../member/backup/backup-files.ts';
 import { type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
 import { restoreFileIn } from '../../member/backup/restore-file.ts';
-import { addressOf, isEveryInterface } from '../../server/config/addresses.ts';
+import { isEveryInterface } from '../../server/config/addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions } from '../../server/config/given-options.ts';
 import { isInherited } from '../../server/config/inheritance.ts';
 import { configVariable } from '../../server/config/option-table.ts';
@@ -21,6 +21,7 @@ import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
@@ -283,15 +284,15 @@ export class RestoredMember {
     // If the old cluster served clients only on loopback, the restored member does so, too: only its peer port uses
     // `host`.
     if (isLoopback(clientHost) && !isLoopback(host)) {
-      return { ...stored, 'peer-host': host, peers: `${id}=${addressOf(host, peerPort)}` };
+      return { ...stored, 'peer-host': host, peers: `${id}=${endpointText({ host, port: peerPort })}` };
     }
     if (!isEveryInterface(clientHost)) return { ...stored, host };
     return {
       ...stored,
       host: clientHost,
-      'rest-address': `http://${addressOf(host, restPort)}`,
-      'grpc-address': addressOf(host, grpcPort),
-      peers: `${id}=${addressOf(host, peerPort)}`,
+      'rest-address': `http://${endpointText({ host, port: restPort })}`,
+      'grpc-address': endpointText({ host, port: grpcPort }),
+      peers: `${id}=${endpointText({ host, port: peerPort })}`,
     };
   }
 

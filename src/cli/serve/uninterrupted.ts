@@ -13,7 +13,7 @@ export async function uninterrupted<T>(work: (protect: () => void) => Promise<T>
       for (const signal of signals) process.on(signal, note);
     });
   } finally {
-    // A signal from the last synchronous step is delivered only after a whole turn.
+    // A signal from the last synchronous step is delivered only after a whole iteration.
     await setImmediate();
     await setImmediate();
     for (const signal of signals) process.off(signal, note);

@@ -1,9 +1,11 @@
 import { isIP } from 'node:net';
 import { parseAddress } from '../../consensus/transport/address.ts';
-import { addressOf, isEveryInterface } from '../../server/config/addresses.ts';
+import { isEveryInterface } from '../../server/config/addresses.ts';
 import type { MemberOptions } from '../../server/config/options.ts';
 import { renderPeers } from '../../server/config/peers.ts';
 import { addressesOf } from '../../shared/base/own-address.ts';
+import { withoutBrackets } from '../../shared/base/text/brackets.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import { givenFlags, memberOptionsFrom } from '../options/member-flags.ts';
 import type { JoinFlags } from '../serve/invited-member.ts';
 import { checkPorts, portsOf } from '../serve/ports.ts';
@@ -39,14 +41,14 @@ export async function moveMember(member: InstalledMember, flags: JoinFlags, io: 
 
 /** A member that listens on all interfaces is known by the IP address that it advertises, if it advertises one. */
 function knownHostOf({ host, restAddress }: MemberOptions): string {
-  const advertised = new URL(restAddress).hostname.replace(/^\[|\]$/g, '');
+  const advertised = withoutBrackets(new URL(restAddress).hostname);
   return isEveryInterface(host) && isIP(advertised) ? advertised : host;
 }
 
 /** Returns new values for the stored options that repeat the old host. */
 function followersOf(stored: Readonly<Record<string, unknown>>, old: string, host: string): Record<string, string> {
   if (isEveryInterface(host)) return {};
-  const [from = '', to = ''] = [old, host].map((each) => addressOf(each, 0).slice(0, -1));
+  const [from = '', to = ''] = [old, host].map((each) => endpointText({ host: each, port: 0 }).slice(0, -1));
   const followers: Record<string, string> = stored['peer-host'] === old ? { peerHost: host } : {};
   for (const protocol of ['rest', 'grpc']) {
     const address = String(stored[`${protocol}-address`]);
@@ -69,7 +71,8 @@ function peerOptions(
     isEveryInterface(each.peerHost) ? knownHostOf(each) : each.peerHost,
   );
   const follows = (host === from || !hasPeers) && to !== from && !isEveryInterface(to);
-  const address = given ?? addressOf(follows ? to : host, port === before.peerPort ? after.peerPort : port);
+  const address =
+    given ?? endpointText({ host: follows ? to : host, port: port === before.peerPort ? after.peerPort : port });
   if (address === after.peers.get(nodeId)) return {};
   return {
     peers: renderPeers(new Map([...peers, [nodeId, address]])),

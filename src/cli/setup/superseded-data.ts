@@ -5,9 +5,9 @@ import { ReadOnlyFiles } from '../../consensus/storage/read-only-files.ts';
 import { parseAddress } from '../../consensus/transport/address.ts';
 import { isInvitationOf } from '../../consensus/transport/tls/invitations.ts';
 import { identityOf } from '../../member/membership/founding.ts';
-import { addressOf } from '../../server/config/addresses.ts';
 import { ownerGuard } from '../../server/config/owner-rights.ts';
 import { readClusterSecretFile, secretFileIn } from '../../server/config/secret-files.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import type { InstalledMember } from './installed-member.ts';
@@ -46,7 +46,9 @@ async function isSuperseded(member: InstalledMember, { address, invitation }: Gi
   if (!secrets.some((secret) => isInvitationOf(invitation, secret, identity.clusterId))) return false;
   // A restored cluster has the old secret and a new identity.
   const { host, port } = parseAddress(address);
-  const addresses = [port - 3, Number(stored['rest-port'] ?? 8_500)].map((restPort) => addressOf(host, restPort));
+  const addresses = [port - 3, Number(stored['rest-port'] ?? 8_500)].map((restPort) =>
+    endpointText({ host, port: restPort }),
+  );
   const urls = [...new Set(addresses)].flatMap((each) => [`https://${each}`, `http://${each}`]);
   const inviter = (await Promise.all(urls.map(lookAt))).find((each) => each?.isReady);
   return Boolean(inviter) && inviter?.identity !== identityOf(identity.clusterId, founders);

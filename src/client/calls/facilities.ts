@@ -1,3 +1,5 @@
+import { maxTimerMs } from '../../shared/base/clock.ts';
+
 /** The clock, the timers and the random numbers of a client. Tests and the simulator replace them. */
 export interface Facilities {
   /** Milliseconds on a clock that never goes back. */
@@ -7,9 +9,6 @@ export interface Facilities {
   /** Returns a random number that is at least 0 and less than 1. */
   random(): number;
 }
-
-/** The longest delay of a timer, about 24 days. Browsers keep only 32 bits of a delay, so a longer delay overflows. */
-export const maxTimerMs = 2 ** 31 - 1;
 
 /**
  * A timer that is this late was delayed by other work of the process. Timers run before the sockets are read, so a response that

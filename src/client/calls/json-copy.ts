@@ -1,3 +1,4 @@
+import { isObject } from '../../shared/base/is-object.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 
 /**
@@ -6,7 +7,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
  * @throws RegistryError `validation_error` with the field, for a value that JSON cannot represent
  */
 export function jsonCopy<T>(input: T): T {
-  if (typeof input !== 'object' || input === null || Array.isArray(input)) return input;
+  if (!isObject(input)) return input;
   const copies = Object.entries(input).flatMap(([field, value]) => {
     const text = stringify(field, value);
     return text === undefined ? [] : [[field, JSON.parse(text)]];

@@ -17,8 +17,8 @@ interface Usable {
  * Chooses among the instances of each service round-robin. If their weights differ, it makes a weighted random choice.
  */
 export class Rotation {
-  /** Each turn is changed in place, because the map counts every `set` as a new entry. */
-  readonly #turns = new RecentMap<string, { next: number }>(maxServices);
+  /** Each position is changed in place, because the map counts every `set` as a new entry. */
+  readonly #positions = new RecentMap<string, { next: number }>(maxServices);
   /** Caches the usable instances of each list. A view returns the same list object until the service changes. */
   readonly #usableOf = memoize(new WeakMap<readonly InstanceRecord[], Usable>(), usableOf);
   readonly #random: () => number;
@@ -39,12 +39,12 @@ export class Rotation {
     const [first] = usable;
     if (!first) return null;
     if (!haveSameWeight) return this.#byWeight(usable);
-    let turn = this.#turns.get(first.name);
-    if (!turn) {
-      turn = { next: Math.floor(this.#random() * usable.length) };
-      this.#turns.set(first.name, turn);
+    let position = this.#positions.get(first.name);
+    if (!position) {
+      position = { next: Math.floor(this.#random() * usable.length) };
+      this.#positions.set(first.name, position);
     }
-    return usable[turn.next++ % usable.length] ?? first;
+    return usable[position.next++ % usable.length] ?? first;
   }
 
   /** Chooses an instance at random, with a probability in proportion to its weight. */

@@ -8,7 +8,9 @@ import {
   Metadata,
   type MethodDefinition,
 } from '@grpc/grpc-js';
+import { maxTimerMs } from '../../shared/base/clock.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { withoutPort } from '../../shared/base/text/brackets.ts';
 import { trusting } from '../../shared/base/trust.ts';
 import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
 import {
@@ -22,7 +24,6 @@ import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
-import { maxTimerMs } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { PlaintextGuard } from '../calls/plaintext-guard.ts';
 import type { AbortableSockets } from './abortable-connections.ts';
@@ -229,7 +230,7 @@ function clientOf(address: string, ca: string | undefined, sockets: AbortableSoc
   const { target, options: own } = sockets.settingsFor(address);
   const options = { ...channelOptions, ...own };
   if (ca === undefined) return new Client(target, credentials.createInsecure(), options);
-  const host = address.replace(/^\[|\]?:\d+$/g, '');
+  const host = withoutPort(address);
   const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
   const context = createSecureContext({ ...trusting(Buffer.from(ca)), ciphers });
   if (isIP(host) === 0) return new Client(target, credentials.createFromSecureContext(context), options);

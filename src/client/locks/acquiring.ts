@@ -1,9 +1,10 @@
+import { maxTimerMs } from '../../shared/base/clock.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import type { ClaimRecord, LockKey } from '../../shared/replicated/locks/locks.ts';
 import { atLeast } from '../calls/arguments.ts';
 import { closedError } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { maxTimerMs, sleep } from '../calls/facilities.ts';
+import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { HeldLock } from './held-lock.ts';

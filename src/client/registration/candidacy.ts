@@ -1,3 +1,4 @@
+import { Sequence } from '../../shared/base/sequence.ts';
 import type { WatchEvent } from '../../shared/model/results.ts';
 import { invalidParameter } from '../../shared/replicated/errors.ts';
 import type { HeartbeatTarget, RegistrationBody, Resignation } from '../../shared/replicated/records.ts';
@@ -65,7 +66,7 @@ export class Candidacy {
   readonly #unused = new Set<number>();
   /** The token in the latest event of the watch. */
   #watchedToken: number | undefined;
-  #lastRequest: Promise<unknown> = Promise.resolve();
+  readonly #requests = new Sequence();
   #isBeatDue = true;
   #isSuspended = false;
 
@@ -95,7 +96,7 @@ export class Candidacy {
     const ttlMs = this.#candidate.ttlMs();
     const options = { timeoutMs: renewalTimeoutMs(ttlMs, this.#calls.timeoutMs), signal: this.#closing.signal };
     this.#isBeatDue = false;
-    return this.#inTurn(async () => {
+    return this.#requests.run(async () => {
       // The response says nothing about a grant that the watch reports while the heartbeat is on its way.
       const granted = [...this.#unused];
       const sentAtMs = this.#calls.facilities.monotonicMs();
@@ -124,7 +125,7 @@ export class Candidacy {
     if (this.token === null) return false;
     await this.#endTerm();
     // The end of the term, or of `lead`, has queued the resignation.
-    await this.#lastRequest;
+    await this.#requests.ended;
     return true;
   }
 
@@ -158,16 +159,10 @@ export class Candidacy {
    */
   resignAll(endedLeaseId?: number): Promise<void> {
     for (const token of this.#unused) this.#givenUp.add(token);
-    return this.#inTurn(async () => {
+    return this.#requests.run(async () => {
       await this.#resign();
       if (endedLeaseId !== undefined) await this.#confirmStopped({ lease_id: endedLeaseId });
     });
-  }
-
-  #inTurn(request: () => Promise<void>): Promise<void> {
-    const sent = this.#lastRequest.then(request);
-    this.#lastRequest = sent.catch(() => {});
-    return sent;
   }
 
   askForBeat(): void {
@@ -231,7 +226,7 @@ export class Candidacy {
 
   /** A registration that stops sends its deregistration first, so that it is not elected once more. */
   #confirmHandover(): void {
-    if (this.#givenUp.size > 0 && !this.#isSuspended) void this.#inTurn(() => this.#resign());
+    if (this.#givenUp.size > 0 && !this.#isSuspended) void this.#requests.run(() => this.#resign());
   }
 
   async #resign(): Promise<void> {

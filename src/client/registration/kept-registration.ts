@@ -1,3 +1,4 @@
+import { Sequence } from '../../shared/base/sequence.ts';
 import type { DeregistrationResult } from '../../shared/model/results.ts';
 import type { CallOptions } from '../../shared/model/service.ts';
 import { asReason } from '../../shared/replicated/causes/reasons.ts';
@@ -73,8 +74,11 @@ export class KeptRegistration implements AsyncDisposable {
   #isSuperseded = false;
   #cancelTimer = () => {};
   #removeStopNow = () => {};
-  /** Settles after the latest write other than a heartbeat. */
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  /**
+   * Updates, registrations and deregistrations run one after another. Otherwise a registration could undo an update, or
+   * list an instance that was deregistered.
+   */
+  readonly #writes = new Sequence();
   #stopping: Promise<StopReport> | null = null;
   /** The latest registration, if its response was lost. */
   #unconfirmed: Unconfirmed | null = null;
@@ -207,7 +211,7 @@ export class KeptRegistration implements AsyncDisposable {
    */
   async update(changes: Omit<InstanceUpdate, 'name' | 'id'>, options?: CallOptions): Promise<InstanceRecord> {
     const given = jsonCopy(changes);
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       if (this.#isStopped) {
         throw new RegistryError('service_gone', `${labelOf(this)} is no longer kept registered: register it again.`);
       }
@@ -240,7 +244,7 @@ export class KeptRegistration implements AsyncDisposable {
     };
     if (!this.#body.checks?.length) return void (await this.update(changesOf(this.#body)));
     // An update would leave the explicit targets of checks at the old address.
-    await this.#inTurn(async () => {
+    await this.#writes.run(async () => {
       if (this.#isStopped) return;
       const body = this.#body;
       const { interfaces, metadata } = changesOf(body);
@@ -257,7 +261,7 @@ export class KeptRegistration implements AsyncDisposable {
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
     const body = confirmingHandover(withId(registration, this.#facilities), this.#needsHandover);
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       // Nothing is sent then, so it must not count as a registration without response.
       options?.signal?.throwIfAborted();
       const { intervalMs } = this;
@@ -298,16 +302,6 @@ export class KeptRegistration implements AsyncDisposable {
   }
 
   /**
-   * Runs updates, registrations and deregistrations one after another. Otherwise a registration could undo an update, or list
-   * an instance that was deregistered.
-   */
-  #inTurn<Result>(write: () => Promise<Result>): Promise<Result> {
-    const written = this.#lastWrite.then(write);
-    this.#lastWrite = written.catch(() => {});
-    return written;
-  }
-
-  /**
    * Ends the heartbeats and deregisters the instance. It never throws, and may be called more than once. It waits for
    * the registrations and updates in progress and for `lead`, and then takes at most 3 s. An instance that now belongs to another
    * process stays.
@@ -328,12 +322,12 @@ export class KeptRegistration implements AsyncDisposable {
    */
   deregister(target: Deregistration, options: CallOptions | undefined): Promise<DeregistrationResult> {
     const hasLatestLease = target.lease_id === undefined || target.lease_id === this.leaseId;
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       // Nothing is sent then, so the heartbeats must continue.
       options?.signal?.throwIfAborted();
       if (hasLatestLease && this.#candidacy) await this.#candidacy.suspend();
       try {
-        // The instance may have got a new lease while this call waited for its turn.
+        // The instance may have got a new lease while this call waited in the queue.
         const { calls } = this.#keeping;
         const result = await (hasLatestLease
           ? deregisterOwn(calls, { ...this.#own, reason: target.reason }, options)
@@ -379,7 +373,7 @@ export class KeptRegistration implements AsyncDisposable {
   async #stop(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     const wasStopped = this.#isStopped;
     this.#endHeartbeats();
-    await Promise.all([this.#lastWrite, this.#candidacy?.close()]);
+    await Promise.all([this.#writes.ended, this.#candidacy?.close()]);
     if (wasStopped) return { outcome: 'not_listed', error: null };
     const report = await this.#leave(deregister, reason);
     if (report.outcome !== 'failed') await this.#candidacy?.resignAll(deregister ? this.leaseId : undefined);
@@ -395,7 +389,7 @@ export class KeptRegistration implements AsyncDisposable {
   /** Never rejects. */
   async #beat(): Promise<void> {
     try {
-      if (this.#isSuperseded) await this.#inTurn(() => this.#registerAgain());
+      if (this.#isSuperseded) await this.#writes.run(() => this.#registerAgain());
       else await this.#renew();
       // Results are not counted while another process has the instance, or after `stop`.
       if (this.state === 'kept') this.#tally.noteSuccess();
@@ -419,7 +413,7 @@ export class KeptRegistration implements AsyncDisposable {
     } catch (error) {
       if (!isLost(error) && !isMismatch(error)) throw error;
     }
-    await this.#inTurn(async () => {
+    await this.#writes.run(async () => {
       // The program may have registered it again in the meantime.
       if (this.leaseId === leaseId) await this.#registerAgain();
     });

@@ -1,6 +1,7 @@
 import { isLoopback, isLoopbackUrl } from '../../shared/base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
 import { parseUrl } from '../../shared/base/parse-url.ts';
+import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import { Ending } from '../calls/ending.ts';
@@ -99,7 +100,7 @@ async function agentHost(url: string, signal?: AbortSignal): Promise<string | un
 }
 
 function checkedHost(value: string): string {
-  const host = value.replace(/^\[(.*)\]$/, '$1');
+  const host = withoutBrackets(value);
   if (/^[\w.-]+$/.test(host) || process.getBuiltinModule('node:net').isIPv6(host)) return host;
   const message = 'MANIFEST_ADDRESS must be a host name or an IP address without a port, such as 10.0.0.7.';
   throw invalidParameter('MANIFEST_ADDRESS', message);

@@ -94,7 +94,7 @@ export class Traffic {
     this.#connections.set(socket, acceptedMs);
     socket.once('close', () => {
       this.#connections.delete(socket);
-      // A pipelined response that waits for its turn does not learn that its connection has closed.
+      // A pipelined response that waits in the queue does not learn that its connection has closed.
       this.#exchanges.delete(socket);
     });
   }

@@ -1,3 +1,4 @@
+import { Sequence } from '../../shared/base/sequence.ts';
 import { checksum } from '../log-encoding/checksum.ts';
 import { initialMembership } from '../raft/membership.ts';
 import type { Entry, Founder, HardState, LogWrite, Membership, NodeId, SnapshotMeta } from '../raft/types.ts';
@@ -53,8 +54,8 @@ export class DurableStorage implements Storage {
   #successor: { readonly identity: StorageIdentity; readonly membership: Membership } | null = null;
   #staged: StagedSnapshot | null = null;
   #stagedCount = 0;
-  /** The latest pending change of the current snapshot. The next change waits for it, so changes never overlap. */
-  #snapshotTurn: Promise<unknown> = Promise.resolve();
+  /** The changes of the current snapshot must never overlap. */
+  readonly #snapshotChanges = new Sequence();
   #writing: Promise<unknown> = Promise.resolve();
   #failure: StorageFailedError | null = null;
   #closing: Promise<void> | null = null;
@@ -247,7 +248,7 @@ export class DurableStorage implements Storage {
 
   async #install({ index, term }: SnapshotMeta, hardState: HardState | null): Promise<void> {
     const staged = this.#takeStaged((each) => each.meta.index === index && each.meta.term === term);
-    await this.#inTurn(async () => {
+    await this.#snapshotChanges.run(async () => {
       const { log } = this.#current();
       // The commit index is limited to the snapshot, because a value past the stored log would look like lost entries.
       const next = { ...(hardState ?? log.hardState), commitIndex: index };
@@ -296,7 +297,7 @@ export class DurableStorage implements Storage {
   async commitSnapshot(writer: SnapshotWriter, compactThroughIndex: number): Promise<StoredSnapshot> {
     this.#ensureUsable();
     const staged = this.#takeStaged((each) => each === writer);
-    return this.#inTurn(async () => {
+    return this.#snapshotChanges.run(async () => {
       await this.#checked(staged, () => this.#checkCommit(staged.meta, compactThroughIndex));
       return this.#change(async () => {
         const snapshot = await staged.finish(compactThroughIndex);
@@ -351,7 +352,7 @@ export class DurableStorage implements Storage {
 
   async #close(): Promise<void> {
     const unfinished = this.#staged?.isOpen ? this.#staged.discard() : null;
-    await Promise.allSettled([this.#writing, this.#snapshotTurn, unfinished]);
+    await Promise.allSettled([this.#writing, this.#snapshotChanges.ended, unfinished]);
     this.#contents?.snapshot?.release();
     await this.#contents?.log.close();
     // On a full disk, an unfinished file can take all the space that the next start needs.
@@ -388,12 +389,6 @@ export class DurableStorage implements Storage {
       this.#failure ??= writeFailure(error, this.#files.place);
       throw this.#failure;
     }
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#snapshotTurn.then(work);
-    this.#snapshotTurn = result.catch(() => {});
-    return result;
   }
 }
 

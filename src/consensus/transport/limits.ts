@@ -1,7 +1,7 @@
-import type { PeerLane } from './lanes.ts';
+import type { PeerChannel } from './channels.ts';
 import type { PeerMessage } from './transport.ts';
 
-export function laneOf(message: PeerMessage): PeerLane {
+export function channelOf(message: PeerMessage): PeerChannel {
   const { type } = message;
   return type === 'snapshot-chunk' || type === 'snapshot-ack' || type === 'history-page' ? 'snapshots' : 'exchange';
 }
@@ -16,8 +16,8 @@ export interface QueueLimits {
  * unreachable.
  */
 export interface TransportLimits {
-  /** The limits of the send queue for one peer, by lane. */
-  readonly queue: Readonly<Record<PeerLane, QueueLimits>>;
+  /** The limits of the send queue for one peer, by channel. */
+  readonly queue: Readonly<Record<PeerChannel, QueueLimits>>;
   /** The approximate size limit of one batch of messages. A larger message is sent alone. */
   readonly maxBatchBytes: number;
   /**

@@ -1,8 +1,8 @@
 import type { NodeId } from '../raft/types.ts';
+import type { PeerChannel } from './channels.ts';
 import { Directions } from './directions.ts';
 import { checkEnvelope } from './envelope.ts';
-import type { PeerLane } from './lanes.ts';
-import { defaultLimits, laneOf, type TransportLimits } from './limits.ts';
+import { channelOf, defaultLimits, type TransportLimits } from './limits.ts';
 import { decodeBatch, encodeBatch } from './peer-codec.ts';
 import {
   type ConnectionProblem,
@@ -41,13 +41,13 @@ interface Station {
   readonly refusals: Map<NodeId, string>;
 }
 
-/** The messages in flight from one member to another on one lane. */
+/** The messages in flight from one member to another on one channel. */
 interface Traffic {
   messages: number;
   bytes: number;
 }
 
-interface Link extends Readonly<Record<PeerLane, Traffic>> {
+interface Link extends Readonly<Record<PeerChannel, Traffic>> {
   isCut: boolean;
 }
 
@@ -116,9 +116,9 @@ export class MemoryNetwork {
     }
 
     const bytes = encodeBatch({ sender: identity, to, protocolVersion, messages: [message] });
-    const lane = laneOf(message);
-    const traffic = link[lane];
-    const { maxMessages, maxBytes } = sender.queue[lane];
+    const channel = channelOf(message);
+    const traffic = link[channel];
+    const { maxMessages, maxBytes } = sender.queue[channel];
     const isFull = traffic.messages >= maxMessages || traffic.bytes + bytes.length > maxBytes;
     if (isFull && traffic.messages > 0) {
       this.#reportLoss(sender, to);
@@ -137,9 +137,9 @@ export class MemoryNetwork {
     return true;
   }
 
-  bytesUnderWay(from: NodeId, to: NodeId, lane?: PeerLane): number {
+  bytesUnderWay(from: NodeId, to: NodeId, channel?: PeerChannel): number {
     const link = this.#links.get(from, to);
-    return lane ? link[lane].bytes : link.exchange.bytes + link.snapshots.bytes;
+    return channel ? link[channel].bytes : link.exchange.bytes + link.snapshots.bytes;
   }
 
   #arrive(sender: Station, receiver: Station, bytes: Uint8Array): void {
@@ -235,8 +235,8 @@ class MemoryTransport implements Transport {
     return this.#station !== null && this.#network.deliver(this.#station, to, message);
   }
 
-  queuedBytes(to: NodeId, lane?: PeerLane): number {
-    return this.#network.bytesUnderWay(this.#address, to, lane);
+  queuedBytes(to: NodeId, channel?: PeerChannel): number {
+    return this.#network.bytesUnderWay(this.#address, to, channel);
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {

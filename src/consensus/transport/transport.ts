@@ -8,7 +8,7 @@ import type {
   Role,
   SnapshotMeta,
 } from '../raft/types.ts';
-import type { PeerLane } from './lanes.ts';
+import type { PeerChannel } from './channels.ts';
 
 /**
  * One client write on its way to the leader. `command` is an encoded registry command without the leader's timestamp.
@@ -311,7 +311,7 @@ export interface PeerIdentity {
 
 export interface TransportHandler {
   /**
-   * Called once for each message, in the order in which this peer sent them on one lane; must not throw.
+   * Called once for each message, in the order in which this peer sent them on one channel; must not throw.
    * @param machine IP address from which the message came
    */
   receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void;
@@ -344,7 +344,7 @@ export interface ConnectionProblem {
 
 /**
  * Carries messages between members. Delivery is at most once: messages may be lost, and order holds only within one
- * connection. Snapshot chunks and their acknowledgements use a separate connection (a lane), so that they never delay a
+ * connection. Snapshot chunks and their acknowledgements use a separate connection (a channel), so that they never delay a
  * heartbeat.
  */
 export interface Transport {
@@ -360,8 +360,8 @@ export interface Transport {
    * @returns false only if the message was dropped at once, so that it can never arrive. True promises no delivery
    */
   send(to: NodeId, message: PeerMessage, mayWait?: boolean): boolean;
-  /** Bytes queued for a peer on one lane, or on both. */
-  queuedBytes(to: NodeId, lane?: PeerLane): number;
+  /** Bytes queued for a peer on one channel, or on both. */
+  queuedBytes(to: NodeId, channel?: PeerChannel): number;
   /**
    * Returns why this member cannot send to `peer`; `null` while it is connected, or the interruption is still short.
    */

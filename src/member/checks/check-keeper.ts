@@ -224,7 +224,7 @@ export class CheckKeeper {
         silentMs,
         isFirst: true,
         failures: 0,
-        turns: 0,
+        sharedProbes: 0,
         responseMs: 0,
       };
     });

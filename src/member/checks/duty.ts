@@ -14,8 +14,8 @@ export interface Duty extends CheckPlace {
   isFirst: boolean;
   /** Counts failed probes, so that every few of them can go to a second member. */
   failures: number;
-  /** Counts the probes that needed other members, so that the other members take turns. */
-  turns: number;
+  /** Counts the probes that needed other members, so that the other members are asked round-robin. */
+  sharedProbes: number;
   /** How long the target took for the latest probe of this member that did not fail. */
   responseMs: number;
   /** How many probes in a row had no result, and the output that explains the last of them. */

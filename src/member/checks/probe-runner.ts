@@ -21,7 +21,7 @@ const overdueMs = 1_000;
 
 export const nobodyProbes = 'No member can probe this check.';
 
-/** What the members have found out about a check in one turn. */
+/** What the members have found out about a check in one run. */
 export interface CheckObservation {
   /** The status is `unknown` if there is no result. The output then says why. */
   readonly result: CheckResult;
@@ -98,7 +98,7 @@ export class ProbeRunner {
   /** Returns the other members that can probe the check. Each call begins the list with the next member. */
   #helpersFor(duty: Duty): NodeId[] {
     const others = this.#probers().confirmersOf(duty.origin);
-    const start = (duty.leaseId + duty.turns++) % others.length;
+    const start = (duty.leaseId + duty.sharedProbes++) % others.length;
     return [...others.slice(start), ...others.slice(0, start)];
   }
 

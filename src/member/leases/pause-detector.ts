@@ -8,11 +8,11 @@ import { unavailable } from '../log/call-errors.ts';
 const pauseMs = 2_000;
 
 /**
- * After a pause, this many turns of the event loop suffice to read everything that waited in the sockets. Node accepts
- * one connection per turn, up to 512 connections wait at each port, and their bytes may be read a few turns later. The
- * limit is in turns because a busy process needs more time for them.
+ * After a pause, this many iterations of the event loop suffice to read everything that waited in the sockets. Node accepts
+ * one connection per iteration, up to 512 connections wait at each port, and their bytes may be read a few iterations later. The
+ * limit is in iterations because a busy process needs more time for them.
  */
-const backlogTurns = 1_000;
+const backlogIterations = 1_000;
 
 /**
  * Rejects writes that may have waited while this process was paused (SIGSTOP, a frozen container or machine).
@@ -45,15 +45,15 @@ export class PauseDetector {
     const nowMs = this.#clock.monotonicMs();
     const elapsedMs = nowMs - (this.#tickMs ?? nowMs);
     this.#tickMs = nowMs;
-    if (elapsedMs >= pauseMs) this.#awaitBacklog(++this.#pauses, backlogTurns);
+    if (elapsedMs >= pauseMs) this.#awaitBacklog(++this.#pauses, backlogIterations);
     return elapsedMs;
   }
 
-  #awaitBacklog(pause: number, turns: number): void {
+  #awaitBacklog(pause: number, iterations: number): void {
     // A later pause has started its own countdown, which replaces this one.
     if (pause !== this.#pauses) return;
-    this.#oldUntilMs = turns === 0 ? this.#clock.monotonicMs() : Number.POSITIVE_INFINITY;
-    if (turns > 0) this.#clock.after(0, () => this.#awaitBacklog(pause, turns - 1));
+    this.#oldUntilMs = iterations === 0 ? this.#clock.monotonicMs() : Number.POSITIVE_INFINITY;
+    if (iterations > 0) this.#clock.after(0, () => this.#awaitBacklog(pause, iterations - 1));
   }
 
   /**

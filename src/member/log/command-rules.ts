@@ -1,6 +1,6 @@
 /**
  * This table says how a member treats each command of a client on its way into the log, and under load. A new command
- * does not compile until it has a row. `state/registry/command-table.ts` says how a command is stored.
+ * does not compile until it has a rule. `state/registry/command-table.ts` says how a command is stored.
  */
 
 import { memoryOfSession } from '../../shared/replicated/keys/sessions.ts';
@@ -114,10 +114,10 @@ function isRelease({ operations }: TransactKeysCommand): boolean {
   return operations.length === 1 && operations[0]?.verb === 'unlock' && valueBytesOf(operations) <= maxBytesOfRelease;
 }
 
-/** A row is a function if the rule depends on the content of the command. */
-type Row<C> = Rule<C> | ((command: C) => Rule<C>);
+/** An entry is a function if the rule depends on the content of the command. */
+type RuleEntry<C> = Rule<C> | ((command: C) => Rule<C>);
 
-const table: { readonly [C in ClientCommand as C['type']]: Row<C> } = {
+const table: { readonly [C in ClientCommand as C['type']]: RuleEntry<C> } = {
   // A command that names only leases needs no order, because a lease exists only after its registration.
   heartbeats: {
     ...small,
@@ -222,6 +222,6 @@ const table: { readonly [C in ClientCommand as C['type']]: Row<C> } = {
 };
 
 export function ruleOf(command: ClientCommand): Rule<ClientCommand> {
-  const row = table[command.type] as Row<ClientCommand>;
-  return typeof row === 'function' ? row(command) : row;
+  const entry = table[command.type] as RuleEntry<ClientCommand>;
+  return typeof entry === 'function' ? entry(command) : entry;
 }

@@ -16,10 +16,10 @@ import { gatherMs, SharedPeriods } from './shared-periods.ts';
 const maxBatches = 2;
 
 /**
- * How many leases of one client are taken before it is the next client's turn. A client can be a gateway with thousands
+ * How many leases of one client are taken before the next client is served. A client can be a gateway with thousands
  * of instances.
  */
-const leasesPerTurn = 256;
+const maxLeasesInSeries = 256;
 
 /** The approximate size of one heartbeat in a client's request. */
 const bytesPerHeartbeat = 64;
@@ -49,7 +49,7 @@ interface BatchParts {
 export class HeartbeatBatches {
   readonly #parts: BatchParts;
   /**
-   * The heartbeats that are in no command yet. Clients take turns, so that thousands of large requests of one client cannot
+   * The heartbeats that are in no command yet. Clients are served round-robin, so that thousands of large requests of one client cannot
    * let the leases of other clients expire.
    */
   readonly #renewers = new FairQueue<Renewer>();
@@ -151,16 +151,16 @@ export class HeartbeatBatches {
 function takeRenewers(waiting: FairQueue<Renewer>): Renewer[] {
   const renewers: Renewer[] = [];
   let leases = 0;
-  let leasesInTurn = 0;
+  let leasesInSeries = 0;
   for (let next = waiting.first; next; next = waiting.first) {
     leases += next.leaseIds.length;
     if (renewers.length > 0 && leases > maxLeasesPerCommand) break;
     renewers.push(next);
     next.leave();
-    leasesInTurn += next.leaseIds.length;
-    const keepsTurn = leasesInTurn < leasesPerTurn;
-    waiting.shift(keepsTurn);
-    if (!keepsTurn) leasesInTurn = 0;
+    leasesInSeries += next.leaseIds.length;
+    const staysWithClient = leasesInSeries < maxLeasesInSeries;
+    waiting.shift(staysWithClient);
+    if (!staysWithClient) leasesInSeries = 0;
   }
   return renewers;
 }

@@ -16,7 +16,7 @@ const failedAfterMs = 15_000;
 
 /**
  * All writes, heartbeats and reads that wait for consensus. This class sends nothing itself: `Replica` takes what is to
- * be sent in each turn, and reports what happened. Every caller gets a result or an error in time.
+ * be sent in each iteration, and reports what happened. Every caller gets a result or an error in time.
  */
 export class PendingCalls {
   readonly #clock: Clock;
@@ -25,7 +25,7 @@ export class PendingCalls {
   readonly #heartbeats: HeartbeatBatches;
   #closed: RegistryError | null = null;
 
-  /** @param wake schedules a turn. Without it, heartbeats that wait for the pace leave in the next tick */
+  /** @param wake schedules an iteration. Without it, heartbeats that wait for the pace leave in the next tick */
   constructor(
     position: LogProgress,
     limits: CallLimits,
@@ -62,7 +62,7 @@ export class PendingCalls {
     return this.caughtUpAtMs !== null && this.#clock.monotonicMs() - this.caughtUpAtMs <= failedAfterMs;
   }
 
-  /** Whether the next turn has something to do. */
+  /** Whether the next iteration has something to do. */
   get hasCallers(): boolean {
     return this.#reads.mayAsk || this.#heartbeats.isDue || this.#writes.maySend;
   }

@@ -12,7 +12,7 @@ interface Reader extends Resolvers<void> {
 }
 
 /** Reads that share a read index (dissertation, section 6.4). Its id is the context of the request. */
-interface ReadRow {
+interface ReadGroup {
   readonly id: number;
   callers: Reader[];
   /**
@@ -29,17 +29,17 @@ interface ReadRow {
 export class PendingReads {
   readonly #position: LogProgress;
   readonly #clock: Clock;
-  /** All rows by their context, in the order of their arrival. */
-  readonly #rows = new Map<number, ReadRow>();
+  /** All groups by their context, in the order of their arrival. */
+  readonly #groups = new Map<number, ReadGroup>();
   /** The reads that have their index, and wait until this member has applied it. */
-  readonly #confirmed = new Set<ReadRow>();
-  /** The reads that have no row yet. */
+  readonly #confirmed = new Set<ReadGroup>();
+  /** The reads that have no group yet. */
   #readers: Reader[] = [];
   /** The context of the last request for a read index, or `null` if that request has its response. */
   #unanswered: number | null = null;
   /** Whether a tick has passed since the leader was last asked for a read index. */
   #hasTicked = false;
-  /** The last of the reads that have no row yet. Further reads with the same timeouts share its promise. */
+  /** The last of the reads that have no group yet. Further reads with the same timeouts share its promise. */
   #lastRead: { readonly timeoutMs: number; readonly leaderWaitMs: number; readonly done: Promise<void> } | null = null;
   #nextContext: number;
   #caughtUpAtMs: number | null = null;
@@ -79,7 +79,7 @@ export class PendingReads {
     const id = this.#nextContext++;
     this.#unanswered = id;
     const askedMs = this.#clock.monotonicMs();
-    this.#rows.set(id, { id, callers: this.#takeReaders(), askedMs, isSent: true, index: null });
+    this.#groups.set(id, { id, callers: this.#takeReaders(), askedMs, isSent: true, index: null });
     return id;
   }
 
@@ -97,20 +97,20 @@ export class PendingReads {
 
   confirmed({ context, index }: ReadState): void {
     if (context === this.#unanswered) this.#unanswered = null;
-    const row = this.#rows.get(context);
-    if (!row?.isSent || row.index !== null) return;
-    row.index = index;
-    if (index === null) row.isSent = false;
-    else this.#confirmed.add(row);
+    const group = this.#groups.get(context);
+    if (!group?.isSent || group.index !== null) return;
+    group.index = index;
+    if (index === null) group.isSent = false;
+    else this.#confirmed.add(group);
   }
 
   /** Ends the reads whose index this member has applied. */
   endApplied(): void {
-    for (const row of this.#confirmed) {
-      if ((row.index ?? 0) > this.#position.appliedIndex) continue;
-      this.#caughtUpAtMs = Math.max(this.#caughtUpAtMs ?? row.askedMs, row.askedMs);
-      this.#remove(row);
-      for (const reader of row.callers) reader.resolve();
+    for (const group of this.#confirmed) {
+      if ((group.index ?? 0) > this.#position.appliedIndex) continue;
+      this.#caughtUpAtMs = Math.max(this.#caughtUpAtMs ?? group.askedMs, group.askedMs);
+      this.#remove(group);
+      for (const reader of group.callers) reader.resolve();
     }
   }
 
@@ -119,11 +119,11 @@ export class PendingReads {
     const nowMs = this.#clock.monotonicMs();
     this.#hasTicked = true;
     this.#readers = this.#inTime(this.#takeReaders(), nowMs);
-    for (const row of this.#rows.values()) {
-      row.callers = this.#inTime(row.callers, nowMs);
-      // The readers of a lost request get a new row, because no context is used twice.
-      if (!row.isSent) this.#readers = this.#readers.concat(row.callers);
-      if (!row.isSent || row.callers.length === 0) this.#remove(row);
+    for (const group of this.#groups.values()) {
+      group.callers = this.#inTime(group.callers, nowMs);
+      // The readers of a lost request get a new group, because no context is used twice.
+      if (!group.isSent) this.#readers = this.#readers.concat(group.callers);
+      if (!group.isSent || group.callers.length === 0) this.#remove(group);
     }
   }
 
@@ -140,14 +140,14 @@ export class PendingReads {
 
   failAll(error: RegistryError): void {
     for (const reader of this.#takeReaders()) reader.fail(error);
-    for (const row of this.#rows.values()) {
-      this.#remove(row);
-      for (const reader of row.callers) reader.fail(error);
+    for (const group of this.#groups.values()) {
+      this.#remove(group);
+      for (const reader of group.callers) reader.fail(error);
     }
   }
 
-  #remove(row: ReadRow): void {
-    this.#rows.delete(row.id);
-    this.#confirmed.delete(row);
+  #remove(group: ReadGroup): void {
+    this.#groups.delete(group.id);
+    this.#confirmed.delete(group);
   }
 }

@@ -22,7 +22,7 @@ const maxBytesPerMessage = 64 * 1024;
 const fewWrites = 8;
 
 /** A command on its way into the log. Its id is the request id. */
-interface WriteRow {
+interface PendingWrite {
   readonly id: string;
   readonly callers: Resolvers<CommandResult>[];
   readonly command: ClientCommand;
@@ -42,24 +42,24 @@ interface WriteRow {
 }
 
 /**
- * The commands that this member has not applied yet. A row is sent to the leader, and ends when this member has applied
+ * The commands that this member has not applied yet. A write is sent to the leader, and ends when this member has applied
  * its entry. If it is lost or sent back, it is sent again at the next tick with the same request id.
  */
 export class PendingWrites {
   readonly #position: LogProgress;
   readonly #limits: CallLimits;
   readonly #clock: Clock;
-  /** All rows by their request id, in the order of their arrival. */
-  readonly #rows = new Map<string, WriteRow>();
-  /** Rows to be sent next. */
-  readonly #outgoing = new Set<WriteRow>();
+  /** All writes by their request id, in the order of their arrival. */
+  readonly #writes = new Map<string, PendingWrite>();
+  /** Writes to be sent next. */
+  readonly #outgoing = new Set<PendingWrite>();
   /**
-   * Whether the outgoing rows must be sent now, because they include heartbeats or may have waited for a whole tick.
+   * Whether the outgoing writes must be sent now, because they include heartbeats or may have waited for a whole tick.
    */
   #isUrgent = false;
-  /** The estimated memory of all rows. */
+  /** The estimated memory of all writes. */
   #usedBytes = 0;
-  /** The leader to which the sent rows went. */
+  /** The leader to which the sent writes went. */
   #leader: Pick<LogProgress, 'leaderId' | 'term'> = { leaderId: null, term: 0 };
   readonly #bootId: string;
   #requests = 0;
@@ -75,7 +75,7 @@ export class PendingWrites {
     const id = requestId ?? `${this.#bootId}-${(this.#requests++).toString(36)}`;
     const memoryBytes = ruleOf(command).memoryOf(command);
     // A client repeated its request while the first one is in progress.
-    const earlier = this.#rows.get(id);
+    const earlier = this.#writes.get(id);
     if (earlier) {
       earlier.callers.push(caller);
       return;
@@ -85,7 +85,7 @@ export class PendingWrites {
       return;
     }
     const nowMs = this.#clock.monotonicMs();
-    const row: WriteRow = {
+    const write: PendingWrite = {
       id,
       callers: [caller],
       command,
@@ -98,19 +98,19 @@ export class PendingWrites {
       copiesOut: 0,
       sentAtIndex: 0,
     };
-    this.#rows.set(id, row);
-    this.#outgoing.add(row);
+    this.#writes.set(id, write);
+    this.#outgoing.add(write);
     this.#usedBytes += memoryBytes;
   }
 
   #hasRoom(command: ClientCommand, memoryBytes: number): boolean {
     const { share, memoryShare } = ruleOf(command);
     const { maxPendingWrites, maxPendingBytes } = this.#limits;
-    if (this.#rows.size >= maxPendingWrites * share) return false;
-    return this.#rows.size === 0 || this.#usedBytes + memoryBytes <= maxPendingBytes * memoryShare;
+    if (this.#writes.size >= maxPendingWrites * share) return false;
+    return this.#writes.size === 0 || this.#usedBytes + memoryBytes <= maxPendingBytes * memoryShare;
   }
 
-  /** Lets the next turn send the outgoing rows, even if they could gather for a larger message. */
+  /** Lets the next iteration send the outgoing writes, even if they could gather for a larger message. */
   hurry(): void {
     this.#isUrgent = true;
   }
@@ -124,15 +124,15 @@ export class PendingWrites {
     this.#isUrgent = false;
     // After a pause, this may run before the next tick.
     const nowMs = this.#clock.monotonicMs();
-    for (const row of this.#outgoing) this.#endIfOverdue(row, nowMs);
-    const rows = inSendingOrder(this.#outgoing);
+    for (const write of this.#outgoing) this.#endIfOverdue(write, nowMs);
+    const writes = inSendingOrder(this.#outgoing);
     this.#outgoing.clear();
-    for (const row of rows) {
-      row.isSent = true;
-      row.leaderlessSinceMs = null;
-      if (row.copiesOut++ === 0) row.sentAtIndex = appliedIndex;
+    for (const write of writes) {
+      write.isSent = true;
+      write.leaderlessSinceMs = null;
+      if (write.copiesOut++ === 0) write.sentAtIndex = appliedIndex;
     }
-    return messagesOf(rows, appliedIndex);
+    return messagesOf(writes, appliedIndex);
   }
 
   /**
@@ -141,31 +141,31 @@ export class PendingWrites {
    */
   get maySend(): boolean {
     const { size } = this.#outgoing;
-    const underWay = this.#rows.size - size;
+    const underWay = this.#writes.size - size;
     return size > 0 && (this.#isUrgent || underWay <= Math.max(fewWrites, size)) && this.#position.leaderId !== null;
   }
 
   #takeBack(): void {
-    for (const row of this.#rows.values()) {
-      if (!row.isSent) continue;
-      row.isSent = false;
-      row.leaderlessSinceMs = this.#clock.monotonicMs();
-      this.#outgoing.add(row);
+    for (const write of this.#writes.values()) {
+      if (!write.isSent) continue;
+      write.isSent = false;
+      write.leaderlessSinceMs = this.#clock.monotonicMs();
+      this.#outgoing.add(write);
     }
   }
 
   /** Handles writes that the leader has sent back. An earlier copy of such a write may still be in the leader's log. */
   rejected({ requestIds, appliedIndex, error }: ForwardRejected): void {
     for (const requestId of requestIds) {
-      const row = this.#rows.get(requestId);
+      const write = this.#writes.get(requestId);
       // A rejection from before the first copy was sent belongs to an earlier attempt with the same idempotency key.
-      if (!row?.isSent || appliedIndex < row.sentAtIndex) continue;
-      // The write waits for the next tick and not only for the next turn, so that two members do not pass it back and
+      if (!write?.isSent || appliedIndex < write.sentAtIndex) continue;
+      // The write waits for the next tick and not only for the next iteration, so that two members do not pass it back and
       // forth.
-      row.isSent = false;
-      row.copiesOut--;
-      row.leaderlessSinceMs ??= this.#clock.monotonicMs();
-      if (error) this.#fail(row, errorFrom(error));
+      write.isSent = false;
+      write.copiesOut--;
+      write.leaderlessSinceMs ??= this.#clock.monotonicMs();
+      if (error) this.#fail(write, errorFrom(error));
     }
   }
 
@@ -175,16 +175,16 @@ export class PendingWrites {
    */
   dropped({ commands }: ForwardCommands): void {
     for (const { requestId } of commands) {
-      const row = this.#rows.get(requestId);
-      if (!row) continue;
-      row.isSent = false;
-      row.copiesOut--;
+      const write = this.#writes.get(requestId);
+      if (!write) continue;
+      write.isSent = false;
+      write.copiesOut--;
     }
   }
 
   /** Messages to or from `peer` were lost, maybe a write or its rejection. */
   unreachable(peer: NodeId): void {
-    if (peer === this.#leader.leaderId) for (const row of this.#rows.values()) row.isSent = false;
+    if (peer === this.#leader.leaderId) for (const write of this.#writes.values()) write.isSent = false;
   }
 
   /**
@@ -192,65 +192,66 @@ export class PendingWrites {
    * may have forgotten them and would apply them twice.
    */
   restored(): void {
-    for (const row of this.#rows.values()) {
-      row.isSent = false;
-      const isForgotten = row.copiesOut > 0 && this.#position.appliedIndex - row.sentAtIndex > maxEntriesMissed;
-      if (isForgotten && row.command.type !== 'heartbeats') this.#fail(row, outcomeUnknown());
+    for (const write of this.#writes.values()) {
+      write.isSent = false;
+      const isForgotten = write.copiesOut > 0 && this.#position.appliedIndex - write.sentAtIndex > maxEntriesMissed;
+      if (isForgotten && write.command.type !== 'heartbeats') this.#fail(write, outcomeUnknown());
     }
   }
 
   /** @returns how long the write took; `null` if no caller of this member has its result now */
   applied({ requestId, command, result }: AppliedWrite): number | null {
-    const row = this.#rows.get(requestId);
-    if (!row) return null;
-    if ((result.type === 'done' && isOtherAttempt(command, row.command)) || isAttemptAfter(row.command, result)) {
+    const write = this.#writes.get(requestId);
+    if (!write) return null;
+    if ((result.type === 'done' && isOtherAttempt(command, write.command)) || isAttemptAfter(write.command, result)) {
       // This attempt can still succeed. It is sent again, because the leader may have skipped it as a copy.
-      row.isSent = false;
+      write.isSent = false;
       return null;
     }
-    this.#remove(row);
-    for (const caller of row.callers) caller.resolve(result);
-    return this.#clock.monotonicMs() - row.submittedMs;
+    this.#remove(write);
+    for (const caller of write.callers) caller.resolve(result);
+    return this.#clock.monotonicMs() - write.submittedMs;
   }
 
   /** Fails the writes that have waited too long, and sends again what may have been lost. */
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#isUrgent = true;
-    for (const row of this.#rows.values()) {
-      if (!row.isSent) this.#outgoing.add(row);
-      this.#endIfOverdue(row, nowMs);
+    for (const write of this.#writes.values()) {
+      if (!write.isSent) this.#outgoing.add(write);
+      this.#endIfOverdue(write, nowMs);
     }
   }
 
-  #endIfOverdue(row: WriteRow, nowMs: number): void {
-    const isLeaderless = row.leaderlessSinceMs !== null && nowMs - row.leaderlessSinceMs >= this.#limits.leaderWaitMs;
-    if (isLeaderless || nowMs >= row.deadlineMs) this.#fail(row, noLeader(this.#position.hasLeft));
+  #endIfOverdue(write: PendingWrite, nowMs: number): void {
+    const isLeaderless =
+      write.leaderlessSinceMs !== null && nowMs - write.leaderlessSinceMs >= this.#limits.leaderWaitMs;
+    if (isLeaderless || nowMs >= write.deadlineMs) this.#fail(write, noLeader(this.#position.hasLeft));
   }
 
   failAll(error: RegistryError): void {
-    for (const row of this.#rows.values()) this.#fail(row, error);
+    for (const write of this.#writes.values()) this.#fail(write, error);
   }
 
   /** Fails the callers with `certain`. If a copy of a write may be in a log, they get `outcome_unknown` instead. */
-  #fail(row: WriteRow, certain: RegistryError): void {
-    this.#remove(row);
-    const error = row.copiesOut > 0 ? outcomeUnknown() : certain;
-    for (const caller of row.callers) caller.fail(error);
+  #fail(write: PendingWrite, certain: RegistryError): void {
+    this.#remove(write);
+    const error = write.copiesOut > 0 ? outcomeUnknown() : certain;
+    for (const caller of write.callers) caller.fail(error);
   }
 
-  #remove(row: WriteRow): void {
-    this.#rows.delete(row.id);
-    this.#outgoing.delete(row);
-    this.#usedBytes -= row.memoryBytes;
+  #remove(write: PendingWrite): void {
+    this.#writes.delete(write.id);
+    this.#outgoing.delete(write);
+    this.#usedBytes -= write.memoryBytes;
   }
 }
 
-function messagesOf(rows: readonly WriteRow[], appliedIndex: number): ForwardCommands[] {
+function messagesOf(writes: readonly PendingWrite[], appliedIndex: number): ForwardCommands[] {
   const messages: ForwardCommands[] = [];
   let commands: { requestId: string; command: Uint8Array }[] = [];
   let sizeBytes = Number.POSITIVE_INFINITY;
-  for (const { id, bytes } of rows) {
+  for (const { id, bytes } of writes) {
     if (commands.length === maxCommandsPerMessage || sizeBytes + bytes.length > maxBytesPerMessage) {
       commands = [];
       sizeBytes = 0;

@@ -176,7 +176,7 @@ export class Proposals {
    * Proposes what was received, for a limited time. Decoding a large command takes up to a millisecond.
    * @param isGathering the leader's own heartbeats follow in a moment. Those of the followers then wait for them, so
    *   that all share one round of consensus. Any other command ends the wait
-   * @returns whether something is left for the next turn
+   * @returns whether something is left for the next iteration
    */
   flush(untilMs: number, isGathering = false): boolean {
     if (isGathering && this.#received.every(({ message }) => message.commands.every(mayGather))) return false;

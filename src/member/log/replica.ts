@@ -18,7 +18,7 @@ import type { SnapshotKeeper } from './snapshot-keeper.ts';
 import { type FoundingState, StoredState } from './stored-state.ts';
 
 /**
- * These limit the phases of one turn. They are checked between two pieces of work, so a single piece can exceed them.
+ * These limit the phases of one iteration. They are checked between two pieces of work, so a single piece can exceed them.
  */
 const maxReceiveMs = 5;
 const maxConsensusRounds = 8;
@@ -34,7 +34,7 @@ interface ReplicaParts {
 
 /**
  * Implements the replicated log with Raft. A call, a message or a completed write to the disk is only noted, and
- * schedules a turn. A turn does all the work, in phases that have time limits, so that sockets and timers never wait
+ * schedules an iteration. An iteration does all the work, in phases that have time limits, so that sockets and timers never wait
  * long.
  */
 export class Replica implements ReplicatedLog, LogProgress {
@@ -51,9 +51,9 @@ export class Replica implements ReplicatedLog, LogProgress {
   #lastWriteMs = 0;
   /** Applies the latest committed entries step by step. It is `null` when all of them are applied. */
   #applying: Sliced<void> | null = null;
-  /** The writes that were applied in this turn. Their callers get the results at its end. */
+  /** The writes that were applied in this iteration. Their callers get the results at its end. */
   #appliedWrites: AppliedWrite[] = [];
-  #isTurnPlanned = false;
+  #isIterationPlanned = false;
   #isClosed = false;
 
   constructor(context: MemberContext, parts: ReplicaParts) {
@@ -85,7 +85,7 @@ export class Replica implements ReplicatedLog, LogProgress {
     if (!isRaised(this.#context))
       return this.#untilRaised().then(() => this.renew(leaseIds, client, harmlessMs, sender));
     const renewed = this.calls.renew(leaseIds, client, harmlessMs, sender);
-    // A heartbeat that waits for the pace needs no turn, because the timer of the pace schedules one.
+    // A heartbeat that waits for the pace needs no iteration, because the timer of the pace schedules one.
     if (this.calls.hasCallers) this.wake();
     return renewed;
   }
@@ -105,17 +105,17 @@ export class Replica implements ReplicatedLog, LogProgress {
     return this.calls.read(timeoutMs, leaderWaitMs);
   }
 
-  /** Schedules a turn, which runs after the data that has arrived in the sockets was read. */
+  /** Schedules an iteration, which runs after the data that has arrived in the sockets was read. */
   wake(): void {
-    if (this.#isTurnPlanned || this.#isClosed) return;
-    this.#isTurnPlanned = true;
+    if (this.#isIterationPlanned || this.#isClosed) return;
+    this.#isIterationPlanned = true;
     this.#context.facilities.clock.after(0, () => {
-      this.#isTurnPlanned = false;
-      this.#guarded(() => this.turn());
+      this.#isIterationPlanned = false;
+      this.#guarded(() => this.iterate());
     });
   }
 
-  turn(): void {
+  iterate(): void {
     if (!this.#parts.founding.isFounded) return;
     const hasCommandsLeft = this.#receive();
     for (let round = 0; round < maxConsensusRounds && !this.#isClosed && this.#raft.hasReady(); round++) {
@@ -136,7 +136,7 @@ export class Replica implements ReplicatedLog, LogProgress {
   /**
    * Sends new calls to the leader. If this member leads, it checks the commands of all members and appends them to its
    * log.
-   * @returns whether commands are left for the next turn. This happens after an election, when all waiting writes reach
+   * @returns whether commands are left for the next iteration. This happens after an election, when all waiting writes reach
    *   the new leader at once
    */
   #receive(): boolean {
@@ -213,7 +213,7 @@ export class Replica implements ReplicatedLog, LogProgress {
     }
   }
 
-  /** Callers continue after this turn. The APIs limit how many of them send their responses at once. */
+  /** Callers continue after this iteration. The APIs limit how many of them send their responses at once. */
   #respond(): void {
     for (const write of this.#appliedWrites) {
       const durationMs = this.calls.applied(write);

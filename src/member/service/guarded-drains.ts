@@ -15,7 +15,7 @@ import type {
 } from '../../shared/replicated/machine.ts';
 import type { NodeMaintenanceUpdate, Registration } from '../../shared/replicated/records.ts';
 import { decisionIndexOf } from '../../state/registry/drains/attempts.ts';
-import { asLogged } from '../../state/registry/drains/drain-rows.ts';
+import { asLogged } from '../../state/registry/drains/drain-codecs.ts';
 import { instancesOfNode } from '../../state/registry/drains/drains.ts';
 import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';

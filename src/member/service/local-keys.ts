@@ -67,7 +67,7 @@ export class LocalKeys implements KeyService {
     if (options.longPoll) await this.#untilChanged(query, options.longPoll, options);
     await this.#readiness.ready(options);
     await this.#reserve([query], options);
-    if (query.isPrefix || !this.#context.scheduler.isFree('request')) await this.#turn(query, options);
+    if (query.isPrefix || !this.#context.scheduler.isFree('request')) await this.#waitInLane(query, options);
     const { keys } = this.#context.state;
     const entries = keys.select(query);
     const isMissing = entries.length === 0 && !query.isPrefix;
@@ -82,7 +82,7 @@ export class LocalKeys implements KeyService {
     if (!writes) await this.#readiness.ready(options);
     // The memory is reserved first, because a refusal after the write would wrongly say that nothing has changed.
     await this.#reserve(operations.filter(isRead).map(queryOf), options);
-    if (!writes) await this.#turn({ key: '', isPrefix: operations.some(isOnTree) }, options);
+    if (!writes) await this.#waitInLane({ key: '', isPrefix: operations.some(isOnTree) }, options);
     const result = writes ? await this.#write(operations, options) : this.#context.state.keys.inspect(operations);
     if (result.outcome === 'full') throw storeIsFull(result.unit, this.quota);
     const stalenessMs = writes ? null : this.#readiness.stalenessMs(options);
@@ -120,7 +120,7 @@ export class LocalKeys implements KeyService {
     const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
     const acceptsStale = options.consistency === 'stale';
     await this.waiters.until({ query, acceptsStale, clock, untilMs, signal }, async () => {
-      await this.#turn(query, options);
+      await this.#waitInLane(query, options);
       const { keys } = this.#context.state;
       // An index that the store has not reached comes from another cluster, so the client's data is outdated already.
       return after > keys.index || keys.lastChangeOf(query) > after;
@@ -132,7 +132,7 @@ export class LocalKeys implements KeyService {
     if (!options.reserve || queries.length === 0) return;
     let bytes = 0;
     for (const query of queries) {
-      if (query.isPrefix) await this.#turn(query, options);
+      if (query.isPrefix) await this.#waitInLane(query, options);
       bytes += this.#memoryOfResponse(query);
     }
     await options.reserve(bytes);
@@ -148,9 +148,9 @@ export class LocalKeys implements KeyService {
       );
   }
 
-  /** One pass over the keys is short, but many passes in one turn of the event loop would delay heartbeats. */
-  async #turn({ isPrefix }: KeysQuery, { client, isGone }: ServedOptions): Promise<void> {
-    await this.#context.scheduler.turn(isPrefix ? 'long' : 'request', client);
+  /** One pass over the keys is short, but many passes in one iteration of the event loop would delay heartbeats. */
+  async #waitInLane({ isPrefix }: KeysQuery, { client, isGone }: ServedOptions): Promise<void> {
+    await this.#context.scheduler.waitInLane(isPrefix ? 'long' : 'request', client);
     if (isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
   }
 }

@@ -9,7 +9,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { TokenCommand } from '../../shared/replicated/machine.ts';
 import { rightsAfter } from '../../shared/replicated/validation/token-request.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { maxHashesPerCommand } from '../../state/registry/token-rows.ts';
+import { maxHashesPerCommand } from '../../state/registry/token-codecs.ts';
 import { maxTokens } from '../../state/registry/token-table.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ResultOf, Writes } from './writes/writes.ts';

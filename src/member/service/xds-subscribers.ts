@@ -142,7 +142,7 @@ export class XdsSubscribers {
     this.#hub.remove(watch);
   }
 
-  /** Calls `notify` in a later turn of the event loop, so that a burst of events costs one call. An error is the last call. */
+  /** Calls `notify` in a later iteration of the event loop, so that a burst of events costs one call. An error is the last call. */
   #onChanges(watch: Watch, notify: (error?: unknown) => void): void {
     const skipEvents = () => {
       if (!this.#hub.has(watch)) return;

@@ -1,3 +1,4 @@
+import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
@@ -88,5 +89,5 @@ function returnsIn(replacements: readonly Replacement[]): readonly Replacement[]
 }
 
 function endpointOf({ address, port }: ConsulService): string {
-  return endpointText({ host: address.replace(/^\[(.*)\]$/, '$1'), port });
+  return endpointText({ host: withoutBrackets(address), port });
 }

@@ -1,5 +1,6 @@
 /** Translates the instances and the events of the registry into the few facts that a roster needs. */
 
+import { withoutPort } from '../../shared/base/text/brackets.ts';
 import type { Failure, Fate } from '../../shared/model/verdict.ts';
 import { isCrashReason, readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing, isTakenAsUp, standingOf } from '../../shared/replicated/conditions.ts';
@@ -126,7 +127,10 @@ function wasBrief({ instance: { registration, registeredAtMs }, atMs, reason }: 
 }
 
 function hostOf({ registration }: Instance): string | undefined {
-  return (nodeNameOf(registration) ?? addressOf(registration)?.replace(/^\[|\]?:\d+$/g, ''))?.toLowerCase();
+  const node = nodeNameOf(registration);
+  if (node !== undefined) return node.toLowerCase();
+  const address = addressOf(registration);
+  return address ? withoutPort(address).toLowerCase() : undefined;
 }
 
 /**

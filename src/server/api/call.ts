@@ -25,7 +25,7 @@ import { stopping } from './stopping.ts';
 
 /**
  * The size up to which a request body counts as short. Short heartbeats are parsed at once. Longer bodies wait for
- * their turn, because parsing 1 MiB can take 50 ms.
+ * the scheduler, because parsing 1 MiB can take 50 ms.
  */
 const shortBytes = 4 * 1024;
 
@@ -75,7 +75,7 @@ export class Call implements CallState {
   }
 
   /**
-   * Runs the work of this call now, or in a later turn of the event loop if its lane is busy.
+   * Runs the work of this call now, or in a later iteration of the event loop if its lane is busy.
    * @param bodyBytes the size of the body that the work has to decode
    */
   begin(work: () => unknown, fail: (thrown: unknown) => void, bodyBytes = 0): void {

@@ -1,4 +1,5 @@
 import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
+import { isObject } from '../../shared/base/is-object.ts';
 import { parseJsonText, repeatedKey } from '../../shared/base/text/json-text.ts';
 import { findBrokenAlias, pastedIn, yamlMistakeIn } from '../../shared/base/text/yaml-mistakes.ts';
 import { keepTypedDigits } from '../../shared/base/text/yaml-numbers.ts';
@@ -15,7 +16,7 @@ export function parseConfig(text: string, file: string, warn: (problem: string) 
   if (text.trim() === '') throw new Error('the file is empty; write options into it, or {} for none');
   const isJson = /^\s*[{[/]/.test(text) ? !/\.ya?ml$/i.test(file) : /\.json$/i.test(file) && !/^[\w-]+:\s/m.test(text);
   const content = isJson ? parseJson(text, warn) : parseYaml(text, warn);
-  if (typeof content !== 'object' || content === null || Array.isArray(content)) throw new Error(notAnObject);
+  if (!isObject(content)) throw new Error(notAnObject);
   const replaced = replacedFieldIn(text, warn);
   if (replaced !== null) throw new Error(replaced);
   return { ...content };

@@ -5,7 +5,8 @@ import { isLoopback } from '../../shared/base/loopback.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { literalProblem } from '../../shared/base/text/literal-text.ts';
-import { addressOf, isEveryInterface } from './addresses.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
+import { isEveryInterface } from './addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
 import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
@@ -201,7 +202,7 @@ function assemble(
   const parsed: ValuesByKey = Object.fromEntries(entries);
   const { nodeId, host, peers, restPort, grpcPort, peerPort } = parsed;
   const reachableHost = isEveryInterface(host) ? 'localhost' : host;
-  const restAddress = parsed.restAddress || `http://${addressOf(reachableHost, restPort)}`;
+  const restAddress = parsed.restAddress || `http://${endpointText({ host: reachableHost, port: restPort })}`;
   const isAccessChosen = parsed.secure !== null || parsed.anonymous !== '';
   const isDefaultSecure = !isAccessChosen && !isLoopback(host);
   const secure = parsed.secure ?? (isDefaultSecure && !(isForCaller && wasSecured(parsed.dataDir) === false));
@@ -211,11 +212,11 @@ function assemble(
     secure,
     isAccessChosen,
     keepsSecretWithData: parsed.clusterSecrets === null && secretFile.startsWith(resolve(parsed.dataDir) + sep),
-    peers: peers.size > 0 ? peers : new Map([[nodeId, addressOf(reachableHost, peerPort)]]),
+    peers: peers.size > 0 ? peers : new Map([[nodeId, endpointText({ host: reachableHost, port: peerPort })]]),
     peerHost: parsed.peerHost || host,
     // An address from before the switch to TLS needs no change.
     restAddress: restAddress.replace(/^http:/i, `${schemeOf({ ...parsed, secure })}:`),
-    grpcAddress: parsed.grpcAddress || addressOf(reachableHost, grpcPort),
+    grpcAddress: parsed.grpcAddress || endpointText({ host: reachableHost, port: grpcPort }),
     defaultEnvironment: parsed.defaultEnvironment || undefined,
     authTokens: tokensInFile ?? parsed.authTokens,
     clusterSecrets: secretsInFile ?? parsed.clusterSecrets,

@@ -1,6 +1,7 @@
 import { isNode, isScalar, parseDocument, visit, type YAMLMap } from 'yaml';
+import { isObject } from '../../shared/base/is-object.ts';
 import { repeatedKey } from '../../shared/base/text/json-text.ts';
-import { conditionsOf, isMap } from './security/jwt-claims.ts';
+import { conditionsOf } from './security/jwt-claims.ts';
 
 interface Field {
   readonly name: string;
@@ -61,6 +62,6 @@ function passesRightOn(fields: readonly Field[]): boolean {
 
 /** Returns whether the later claims omit a condition of the earlier ones, so that the rule admits more callers. */
 function dropsClaim(earlier: unknown, later: unknown): boolean {
-  const pathsOf = (claims: unknown) => (isMap(claims) ? conditionsOf(claims).map(({ path }) => path.join('.')) : []);
+  const pathsOf = (claims: unknown) => (isObject(claims) ? conditionsOf(claims).map(({ path }) => path.join('.')) : []);
   return pathsOf(earlier).some((path) => !pathsOf(later).includes(path));
 }

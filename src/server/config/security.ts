@@ -1,6 +1,7 @@
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import type { AnonymousRight } from '../../shared/model/access/token-service.ts';
-import { addressOf, isEveryInterface } from './addresses.ts';
+import { endpointText } from '../../shared/replicated/endpoints.ts';
+import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 
 /** These functions derive the effective settings from `secure`. An explicit `tls` or `anonymous` has priority over `secure`. */
@@ -24,7 +25,7 @@ export function schemeOf(options: TlsOptions): 'http' | 'https' {
 /** The URL at which a command on the member's machine reaches the member. */
 export function ownUrlOf(options: MemberOptions): string {
   const { host, restPort } = options;
-  return `${schemeOf(options)}://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
+  return `${schemeOf(options)}://${endpointText({ host: isEveryInterface(host) ? 'localhost' : host, port: restPort })}`;
 }
 
 export function anonymousOf({ anonymous, secure, authTokens }: AccessOptions): AnonymousRight {

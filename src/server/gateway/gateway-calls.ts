@@ -182,7 +182,7 @@ export class GatewayCalls extends RegistryCalls {
     const { client = '' } = options;
     await options.reserve?.(memoryPerByte * result.instances.length);
     // Thousands of lookups can share a result. Heartbeats must not wait until all of them have their response.
-    await processScheduler.turn('request', client);
+    await processScheduler.waitInLane('request', client);
     const records =
       this.#records.get(result) ?? processScheduler.inSlices(this.#decoded.decoding(key, result.instances), { client });
     this.#records.set(result, records);

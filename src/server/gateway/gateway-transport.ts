@@ -22,14 +22,14 @@ export type CallMembers = <Response>(
 
 /**
  * The gRPC transport, changed so that reads cannot delay heartbeats. Heartbeats have a connection of their own to each member,
- * and a long response waits for its turn before it is decoded.
+ * and a long response waits in the queue before it is decoded.
  */
 export const gatewayTransport: ClientTransport = {
   ...grpcTransport,
   connect(address, ca): GatewayMember {
     const forHeartbeats = grpcTransport.connect(address, ca);
     const channel = new Channel(address, ca, ({ length }) =>
-      length < longResponseBytes ? undefined : processScheduler.turn('long'),
+      length < longResponseBytes ? undefined : processScheduler.waitInLane('long'),
     );
     return {
       ...grpcMember(channel),

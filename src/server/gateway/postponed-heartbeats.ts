@@ -5,11 +5,11 @@ import type { Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
 import type { HeartbeatTarget } from '../../shared/replicated/records.ts';
 
-/** Node accepts one connection in each turn of the event loop. While connections wait, one call leaves in this many turns. */
-const turnsPerCall = 32;
+/** Node accepts one connection in each iteration of the event loop. While connections wait, one call leaves in this many iterations. */
+const iterationsPerCall = 32;
 
-/** While no input waits, this many calls leave in each turn of the event loop. */
-const callsPerTurn = 8;
+/** While no input waits, this many calls leave in each iteration of the event loop. */
+const callsPerIteration = 8;
 
 type Load = Pick<Scheduler, 'hasTime' | 'hasWaiting'>;
 
@@ -26,7 +26,7 @@ export class PostponedHeartbeats {
   readonly #unsent = new Map<string, Promise<unknown>>();
   readonly #waiting = new FairQueue<() => void>();
   #sinceMs = 0;
-  #turns = 0;
+  #iterations = 0;
   #accepted = 0;
 
   constructor(scheduler: Load, clock: Pick<Clock, 'monotonicMs' | 'after'>) {
@@ -44,7 +44,7 @@ export class PostponedHeartbeats {
   }
 
   /**
-   * Calls `send` in a later turn of the event loop. A client that repeats its request meanwhile shares that call, so the calls
+   * Calls `send` in a later iteration of the event loop. A client that repeats its request meanwhile shares that call, so the calls
    * do not pile up. No request gets the result of a call that left before the request arrived.
    * @param request a single heartbeat and a batch of one heartbeat have different results, and share no call
    */
@@ -55,7 +55,7 @@ export class PostponedHeartbeats {
   ): Promise<Result> {
     if (this.#waiting.isEmpty) {
       this.#sinceMs = this.#clock.monotonicMs();
-      this.#clock.after(0, this.#turn);
+      this.#clock.after(0, this.#iterate);
     }
     const key = JSON.stringify([client, authToken, request]);
     const result =
@@ -68,16 +68,16 @@ export class PostponedHeartbeats {
     return result as Promise<Result>;
   }
 
-  readonly #turn = (): void => {
-    for (let calls = this.#callsOfTurn(); calls > 0; calls--) this.#waiting.shift()?.();
-    if (!this.#waiting.isEmpty) this.#clock.after(0, this.#turn);
+  readonly #iterate = (): void => {
+    for (let calls = this.#callsOfIteration(); calls > 0; calls--) this.#waiting.shift()?.();
+    if (!this.#waiting.isEmpty) this.#clock.after(0, this.#iterate);
   };
 
   /** Calls never stop altogether, because one client can keep input waiting for ever. */
-  #callsOfTurn(): number {
+  #callsOfIteration(): number {
     const acceptedBefore = this.#accepted;
     this.#accepted = acceptedConnections();
-    if (this.#accepted > acceptedBefore) return ++this.#turns % turnsPerCall === 0 ? 1 : 0;
-    return this.#scheduler.hasWaiting('receive') ? 1 : callsPerTurn;
+    if (this.#accepted > acceptedBefore) return ++this.#iterations % iterationsPerCall === 0 ? 1 : 0;
+    return this.#scheduler.hasWaiting('receive') ? 1 : callsPerIteration;
   }
 }

@@ -11,7 +11,7 @@ export function recycle({ buffer, length }: Buffer): void {
 }
 
 /**
- * Collects the bytes that are ready to be sent. Frames are written in place, so that each turn of the event loop needs
+ * Collects the bytes that are ready to be sent. Frames are written in place, so that each iteration of the event loop needs
  * only one buffer and one socket write.
  */
 export class Output {

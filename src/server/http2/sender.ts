@@ -86,7 +86,7 @@ export class Sender {
   send(stream: Stream): void {
     if (this.#ready.has(stream) || this.#waiting.has(stream)) return;
     while (this.#out.length < fullBytes && this.#canSend(stream) && !this.#needsWindow(stream)) this.#sendFrame(stream);
-    this.#waitForTurn(stream);
+    this.#enqueue(stream);
   }
 
   forget(stream: Stream): void {
@@ -146,11 +146,11 @@ export class Sender {
       queue.delete(stream);
       // SETTINGS may have shrunk the stream's window while the stream was queued.
       if (this.#canSend(stream) && !this.#needsWindow(stream)) this.#sendFrame(stream);
-      this.#waitForTurn(stream);
+      this.#enqueue(stream);
     }
   }
 
-  #waitForTurn(stream: Stream): void {
+  #enqueue(stream: Stream): void {
     if (this.#canSend(stream)) (this.#needsWindow(stream) ? this.#waiting : this.#ready).add(stream);
   }
 

@@ -4,6 +4,7 @@ import type { Logger } from 'pino';
 import { validitiesIn } from '../../client/calls/expiry-warnings.ts';
 import { parseAddress } from '../../consensus/transport/address.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../consensus/transport/tls/client-certificates.ts';
+import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { Validity } from '../../shared/model/advice/expiry.ts';
 import type { ClientTls } from '../api/admission/tls-entrance.ts';
@@ -118,6 +119,6 @@ function namesOf(options: MemberOptions): readonly string[] {
   const { host, restAddress, grpcAddress } = options;
   const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const listening = isEveryInterface(host) ? interfaces.map(({ address }) => address) : [host];
-  const told = [new URL(restAddress).hostname.replace(/^\[|\]$/g, ''), parseAddress(grpcAddress).host];
+  const told = [withoutBrackets(new URL(restAddress).hostname), parseAddress(grpcAddress).host];
   return ['localhost', '127.0.0.1', '::1', hostname(), ...listening, ...told, ...hostNamesOf(options)];
 }

@@ -1,5 +1,6 @@
 /** This file decides which rights and which name the verified claims of a JWT get (docs/workloads.md). */
 import type { JWTPayload } from 'jose';
+import { isObject } from '../../shared/base/is-object.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { identityKinds, type Rights } from '../../shared/replicated/access/tokens.ts';
 import { isEnvironmentPattern, isPreview } from '../../shared/replicated/environment-names.ts';
@@ -10,7 +11,6 @@ import {
   type ClaimPattern,
   type ClaimPatterns,
   expressionOf,
-  isMap,
   literalOf,
   maxClaimCharacters,
   placeholder,
@@ -179,7 +179,7 @@ export function hasClaim(claims: JWTPayload, path: string): boolean {
 
 /** A dot separates the steps of a path, but a key can contain dots too. The longest key that exists is taken first. */
 export function claimAt(claims: unknown, path: string): unknown {
-  if (!isMap(claims)) return undefined;
+  if (!isObject(claims)) return undefined;
   if (Object.hasOwn(claims, path)) return claims[path];
   for (let dot = path.lastIndexOf('.'); dot > 0; dot = path.lastIndexOf('.', dot - 1)) {
     const key = path.slice(0, dot);

@@ -1,12 +1,12 @@
 import type { JWK } from 'jose';
+import { isObject } from '../../shared/base/is-object.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
-import { isMap } from '../config/security/jwt-claims.ts';
 
 /** Returns `null` unless the text is a JSON object. The error of the parser would quote the text, which could be a secret. */
 export function parseJsonMap(text: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(text);
-    return isMap(value) ? value : null;
+    return isObject(value) ? value : null;
   } catch {
     return null;
   }
@@ -19,7 +19,7 @@ export function parseJsonMap(text: string): Readonly<Record<string, unknown>> | 
 export function parseSigningKeys(text: string, issuer: string): JWK[] {
   const document = parseJsonMap(text) ?? {};
   const keys = document.keys ?? parseBundle(document, issuer)?.keys;
-  if (!Array.isArray(keys) || !keys.every(isMap)) {
+  if (!Array.isArray(keys) || !keys.every(isObject)) {
     throw new Error(
       'The keys have an unknown format. Give a JWK set, {"keys": […]}, or the JWT bundles of spiffe-helper, {"DOMAIN": "BASE64"}.',
     );

@@ -1,5 +1,8 @@
 /** The source of time. It is injected, like `Random`, so that the simulator can supply its own. */
 
+/** A timer with a longer delay fires at once. */
+export const maxTimerMs = 2 ** 31 - 1;
+
 export interface Clock {
   /** Returns milliseconds on a clock that never goes back, and that changes of the system time do not affect. */
   monotonicMs(): number;

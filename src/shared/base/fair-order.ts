@@ -1,7 +1,7 @@
 import { append } from './groups.ts';
 
 /**
- * Groups the items by the first key, and lets the groups take turns. The next key does the same within each group. So the
+ * Groups the items by the first key, and reads the groups round-robin. The next key does the same within each group. So the
  * beginning of the result has a fair share of every group. Apart from that, earlier items stay earlier.
  */
 export function inFairOrder<T>(items: readonly T[], keys: readonly (keyof T)[]): readonly T[] {
@@ -11,10 +11,10 @@ export function inFairOrder<T>(items: readonly T[], keys: readonly (keyof T)[]):
   for (const item of items) append(groups, item[key], item);
   const innerKeys = keys.slice(1);
   if (groups.size === 1) return inFairOrder(items, innerKeys);
-  const turns = new Map<number, T[]>();
+  const rounds = new Map<number, T[]>();
   for (const group of groups.values()) {
-    let turn = 0;
-    for (const item of inFairOrder(group, innerKeys)) append(turns, turn++, item);
+    let round = 0;
+    for (const item of inFairOrder(group, innerKeys)) append(rounds, round++, item);
   }
-  return [...turns.values()].flat();
+  return [...rounds.values()].flat();
 }

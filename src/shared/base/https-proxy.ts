@@ -3,6 +3,7 @@
 import { isLoopback } from './loopback.ts';
 import { inNetworks, isNetwork } from './networks.ts';
 import { parseUrl } from './parse-url.ts';
+import { withoutBrackets } from './text/brackets.ts';
 import { errorText } from './text/error-text.ts';
 
 /** Returns the URL of the proxy for an address, or `null` for a direct connection. */
@@ -13,8 +14,6 @@ export function proxyFor({ protocol, hostname, port }: URL, environment: NodeJS.
   if (exceptions.some((entry) => covers(entry, withoutBrackets(hostname), port || '443'))) return null;
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
-
-const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
 
 /** The matcher of `undici` knows no CIDR ranges, with which Kubernetes clusters exempt their API server. */
 function covers(entry: string, host: string, port: string): boolean {

@@ -1,3 +1,4 @@
+import { isObject } from './is-object.ts';
 import { objectOf } from './sparse-objects.ts';
 
 /** Applies a JSON merge patch (RFC 7396): `null` removes a key, objects are merged, and other values replace the old ones. */
@@ -9,8 +10,4 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
     else merged.set(key, mergePatch(merged.get(key), value));
   }
   return objectOf([...merged]);
-}
-
-export function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

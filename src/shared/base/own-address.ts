@@ -4,6 +4,7 @@
  */
 
 import { isLoopback } from './loopback.ts';
+import { withoutBrackets } from './text/brackets.ts';
 
 export interface InterfaceAddress {
   readonly interface: string;
@@ -65,7 +66,7 @@ export async function sourcesTowards(member: string, family: 0 | 4 | 6 = 0): Pro
 /** Resolves a host in the order in which a listener would. The list is empty if the name does not resolve. */
 export async function addressesOf(host: string, family: 0 | 4 | 6 = 0): Promise<string[]> {
   const { lookup } = process.getBuiltinModule('node:dns/promises');
-  const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true, family }).catch(() => []);
+  const found = await lookup(withoutBrackets(host), { all: true, family }).catch(() => []);
   return found.filter((each) => family === 0 || each.family === family).map(({ address }) => address);
 }
 

@@ -18,7 +18,7 @@ type Stopwatch = Pick<Clock, 'monotonicMs'>;
 const sliceMs = 2;
 
 /**
- * The first slice is shorter, because it runs synchronously, and many tasks may begin in one turn of the event loop.
+ * The first slice is shorter, because it runs synchronously, and many tasks may begin in one iteration of the event loop.
  */
 const firstSliceMs = 0.25;
 

@@ -1,3 +1,8 @@
+/** Returns the certificates in a PEM text, without the keys and comments between them. */
+export function splitCertificates(pem: string): string[] {
+  return pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+}
+
 /**
  * Returns the TLS options with which each certificate in `ca` is trusted, as in Go's programs. By default, Node.js
  * trusts an intermediate CA only together with its root. The root and its other intermediates do not become trusted.

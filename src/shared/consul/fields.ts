@@ -1,5 +1,6 @@
+import { isObject } from '../base/is-object.ts';
 import { RegistryError } from '../replicated/errors.ts';
-import { isObject, plain } from './file-definitions.ts';
+import { plain } from './file-definitions.ts';
 import { secondsOf } from './go-duration.ts';
 import { refuseOtherNamespace } from './namespaces.ts';
 
@@ -111,8 +112,9 @@ export class Fields {
   }
 
   #map<T>(name: string, type: string, isValid: (value: unknown) => boolean): Readonly<Record<string, T>> {
-    const isMap = (map: unknown) => isObject(map) && Object.values(map).every((each) => each === null || isValid(each));
-    const entries = Object.entries(this.#get<Record<string, T>>(name, {}, type, isMap));
+    const isValidMap = (map: unknown) =>
+      isObject(map) && Object.values(map).every((each) => each === null || isValid(each));
+    const entries = Object.entries(this.#get<Record<string, T>>(name, {}, type, isValidMap));
     return Object.fromEntries(entries.filter(([, value]) => value !== null));
   }
 

@@ -1,3 +1,4 @@
+import { isObject } from '../base/is-object.ts';
 import type { HclDocument } from './hcl/parser.ts';
 
 /** Turns the services and checks of a Consul agent's configuration files into bodies for Consul's API. */
@@ -132,8 +133,4 @@ export function without(object: Written, keys: readonly string[]): Written {
 /** `service_id` and `ServiceID` are the same key. */
 export function plain(key: string): string {
   return key.toLowerCase().replaceAll('_', '');
-}
-
-export function isObject(value: unknown): value is Written {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -1,4 +1,4 @@
-import { isObject } from '../base/merge-patch.ts';
+import { isObject } from '../base/is-object.ts';
 import { sortedJson } from '../replicated/validation/json-values.ts';
 
 /** Returns the JSON merge patch that turns one value into another. */

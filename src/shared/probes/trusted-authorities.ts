@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
+import { splitCertificates } from '../base/trust.ts';
 
 /** Where Debian, Red Hat, SUSE, Alpine and macOS keep the CAs that the system trusts. */
 const systemFiles = [
@@ -28,9 +29,7 @@ export function trustedAuthorities(): string[] {
 }
 
 function certificatesIn(file: string): readonly string[] {
-  return orNone(
-    () => readFileSync(file, 'latin1').match(/-{5}BEGIN CERTIFICATE-{5}[^-]+-{5}END CERTIFICATE-{5}/g) ?? [],
-  );
+  return orNone(() => splitCertificates(readFileSync(file, 'latin1')));
 }
 
 /** Each system has only some of the paths. */

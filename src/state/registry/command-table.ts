@@ -1,4 +1,4 @@
-/** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
+/** The table of command types. Each codec says how the log stores a type, from which feature level on, and who may send it. */
 
 import type { AuditReport } from '../../shared/replicated/access/audit.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/replicated/checks/checks.ts';
@@ -13,14 +13,14 @@ import {
   parseHeartbeatTarget,
   parseResignation,
 } from '../../shared/replicated/validation/validation.ts';
-import type { CommandRow, Table, WireBodies } from './command-rows.ts';
-import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
+import type { CommandCodec, Table, WireBodies } from './command-codecs.ts';
+import { drainCodecs, maxReasonBytes } from './drains/drain-codecs.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire } from './keys/key-encoding.ts';
-import { leaseRows } from './locks/lease-rows.ts';
+import { leaseCodecs } from './locks/lease-codecs.ts';
 import { levelOfRegistration } from './registration-levels.ts';
-import { sourceRows } from './sources/source-rows.ts';
-import { tokenRows } from './token-rows.ts';
+import { sourceCodecs } from './sources/source-codecs.ts';
+import { tokenCodecs } from './token-codecs.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -28,7 +28,7 @@ export const maxLeasesPerCommand = 8_192;
 /** One command carries at most this many check results. With the longest outputs, they take 75 KB. */
 export const maxReportsPerCommand = 250;
 
-/** Decoding tries the rows in this order, so the most frequent types come first. */
+/** Decoding tries the codecs in this order, so the most frequent types come first. */
 const table: Table = {
   register: {
     field: 'register',
@@ -143,7 +143,7 @@ const table: Table = {
     fromWire: ({ featureLevel }) => ({ type: 'raise-level', featureLevel }),
     check: null,
   },
-  ...drainRows,
+  ...drainCodecs,
   resign: {
     field: 'resign',
     level: levelFor.locks,
@@ -186,7 +186,7 @@ const table: Table = {
       throw new Error(`It must have at most ${maxReportsPerCommand} results of checks.`);
     },
   },
-  ...tokenRows,
+  ...tokenCodecs,
   'transact-keys': {
     field: 'transactKeys',
     level: levelFor.keys,
@@ -199,8 +199,8 @@ const table: Table = {
     }),
     check: ({ operations }) => checkOperations(operations),
   },
-  ...leaseRows,
-  ...sourceRows,
+  ...leaseCodecs,
+  ...sourceCodecs,
   expect: {
     field: 'expect',
     level: levelFor.expectations,
@@ -238,13 +238,13 @@ const table: Table = {
 
 export const commandTypes = Object.keys(table) as readonly Command['type'][];
 
-/** A row whose functions the compiler lets take any command. The caller must pass only commands of the row's type. */
-type AnyRow = Omit<CommandRow<Command, keyof WireBodies>, 'check'> & {
+/** A codec whose functions the compiler lets take any command. The caller must pass only commands of the codec's type. */
+type AnyCodec = Omit<CommandCodec<Command, keyof WireBodies>, 'check'> & {
   readonly check: ((command: Command) => void) | null;
 };
 
-export function rowOf(type: Command['type']): AnyRow {
-  return table[type] as AnyRow;
+export function codecOf(type: Command['type']): AnyCodec {
+  return table[type] as AnyCodec;
 }
 
 function isResult({ status, output }: CheckResult): boolean {

@@ -1,10 +1,10 @@
 import { loadCodec } from '../../consensus/log-encoding/load-proto.ts';
 import type { Command, Stamp } from '../../shared/replicated/machine.ts';
-import type { ClientCommand, CommandSender, WireBodies } from './command-rows.ts';
-import { commandTypes, rowOf } from './command-table.ts';
+import type { ClientCommand, CommandSender, WireBodies } from './command-codecs.ts';
+import { codecOf, commandTypes } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
 
-export type { ClientCommand } from './command-rows.ts';
+export type { ClientCommand } from './command-codecs.ts';
 export { maxLeasesPerCommand, maxReportsPerCommand } from './command-table.ts';
 
 import { type NodeLimit, type NodeLimited, nodeLimitOf } from '../../shared/replicated/access/node-limits.ts';
@@ -50,7 +50,7 @@ const requestIds = loadCodec<{ readonly requestId: string }>('command.proto', 'm
  */
 export function encodeCommand(requestId: string, command: Command, stamp?: Stamp): Uint8Array {
   const actor = 'actor' in command ? command.actor : undefined;
-  const { field, toWire } = rowOf(command.type);
+  const { field, toWire } = codecOf(command.type);
   const environments = boundaryOf(command);
   const wire: WireCommand = {
     requestId,
@@ -105,13 +105,13 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
   if (wire.stamp) throw new Error('It has a stamp, which only the leader may add.');
   if ((wire.actor?.length ?? 0) > maxActorCharacters) throw new Error('Its actor is too long.');
   const command = decodeWireCommand(wire);
-  const { check } = rowOf(command.type);
+  const { check } = codecOf(command.type);
   if (check === null) throw new Error(`Only a leader makes commands of type '${command.type}'.`);
   check(command);
   return withNodeLimit(command, wire) as ClientCommand;
 }
 
-const rows = commandTypes.map(rowOf);
+const codecs = commandTypes.map(codecOf);
 
 /** Whether the bytes are a command with heartbeats. They need not have been validated. */
 export function isHeartbeats(bytes: Uint8Array): boolean {
@@ -136,13 +136,13 @@ function requesterOf({ actor, within }: WireCommand): CommandSender {
   return within ? { ...named, within: within.environments } : named;
 }
 
-/** Any command can have this limit, so the rows of the commands neither decode nor validate it. */
+/** Any command can have this limit, so the codecs of the commands neither decode nor validate it. */
 function withNodeLimit(command: Command, { onNode }: WireCommand): Command & NodeLimited {
   return onNode ? { ...command, onNode } : command;
 }
 
 function decodeWireCommand(wire: WireCommand): Command {
-  for (const { field, fromWire } of rows) {
+  for (const { field, fromWire } of codecs) {
     const body = wire[field];
     if (body) return fromWire(body, requesterOf(wire));
   }

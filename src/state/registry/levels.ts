@@ -4,12 +4,12 @@ import { nodeLimitOf } from '../../shared/replicated/access/node-limits.ts';
 import { environmentSpelled, isFurther } from '../../shared/replicated/environment-names.ts';
 import { levelFor } from '../../shared/replicated/feature-levels.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
-import { rowOf } from './command-table.ts';
+import { codecOf } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
 
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {
-  const { level, levelOfContent } = rowOf(command.type);
+  const { level, levelOfContent } = codecOf(command.type);
   return Math.max(
     level,
     levelOfContent?.(command) ?? level,

@@ -14,7 +14,7 @@ interface Read<Value> {
  */
 export function useRead<Value>(read: () => Promise<Value>): readonly [Read<Value>, () => void] {
   const [shown, show] = useState<Read<Value>>({});
-  const [turn, setTurn] = useState(0);
+  const [reloads, setReloads] = useState(0);
   useEffect(() => {
     let isWanted = true;
     read().then(
@@ -24,6 +24,6 @@ export function useRead<Value>(read: () => Promise<Value>): readonly [Read<Value
     return () => {
       isWanted = false;
     };
-  }, [turn, hasLeader.value]);
-  return [shown, () => setTurn((before) => before + 1)];
+  }, [reloads, hasLeader.value]);
+  return [shown, () => setReloads((before) => before + 1)];
 }

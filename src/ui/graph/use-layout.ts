@@ -62,7 +62,7 @@ export function useLayout(drawing: Drawing | null, isHeld: boolean, choice: stri
     const timer = setTimeout(() => setDrawn((latest) => (latest === drawn ? null : latest)), keptMs);
     return () => clearTimeout(timer);
   }, [choice]);
-  // A layout that is under way finishes before the latest drawing gets its turn. If each change cancelled it, no layout
+  // A layout that is under way finishes before the latest drawing is laid out. If each change cancelled it, no layout
   // would ever finish while services come and go all the time.
   useEffect(() => {
     if (drawing === null) {

@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders, request, 
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { DnsFront } from '../../../src/agent/forward/dns-front.ts';
 import { HttpFront } from '../../../src/agent/forward/http-front.ts';
@@ -35,7 +35,7 @@ export class SteppedTime implements Facilities {
 
   async pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
     for (const endMs = this.nowMs + ms; ; ) {
-      for (let turn = 0; turn < 30; turn++) await nextTurn();
+      for (let turn = 0; turn < 30; turn++) await nextIteration();
       if (this.nowMs >= endMs || isDone()) return;
       this.nowMs = Math.max(this.nowMs, Math.min(endMs, ...[...this.#timers].map(({ atMs }) => atMs)));
       for (const timer of [...this.#timers])

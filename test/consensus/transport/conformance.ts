@@ -37,7 +37,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         }
       });
 
-      it('messages of one lane in their order and each once, over many turns of the loop', async () => {
+      it('messages of one channel in their order and each once, over many turns of the loop', async () => {
         const { a, b } = await pair();
         for (let turn = 0; turn < 50; turn++) {
           for (const number of upTo(20)) a.transport.send('b', numbered(turn * 20 + number));
@@ -125,13 +125,13 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         expect(b.heard.received.length).toBe(3);
       });
 
-      it('reports how many bytes wait on both lanes, and none once they are gone', async () => {
+      it('reports how many bytes wait on both channels, and none once they are gone', async () => {
         const { a, b } = await pair();
         a.transport.send('b', command(5_000));
-        const onOneLaneBytes = a.transport.queuedBytes('b');
-        expect(onOneLaneBytes).toBeGreaterThanOrEqual(5_000);
+        const onOneChannelBytes = a.transport.queuedBytes('b');
+        expect(onOneChannelBytes).toBeGreaterThanOrEqual(5_000);
         a.transport.send('b', chunk(1, 7_000));
-        expect(a.transport.queuedBytes('b')).toBeGreaterThanOrEqual(onOneLaneBytes + 7_000);
+        expect(a.transport.queuedBytes('b')).toBeGreaterThanOrEqual(onOneChannelBytes + 7_000);
         expect(a.transport.queuedBytes('c')).toBe(0);
         await eventually('both', () => b.heard.received.length === 2);
         await eventually('an empty queue', () => a.transport.queuedBytes('b') === 0);

@@ -38,9 +38,9 @@ export class Recorder implements TransportHandler {
   }
 
   /** The numbers of the numbered messages that came, in the order in which they did. */
-  numbers(lane: 'exchange' | 'snapshots' = 'exchange'): number[] {
+  numbers(channel: 'exchange' | 'snapshots' = 'exchange'): number[] {
     return this.messages.flatMap((message) => {
-      if (lane === 'exchange') return message.type === 'read-index-request' ? [message.context] : [];
+      if (channel === 'exchange') return message.type === 'read-index-request' ? [message.context] : [];
       return message.type === 'snapshot-chunk' ? [message.chunkIndex] : [];
     });
   }
@@ -54,12 +54,12 @@ export class Recorder implements TransportHandler {
   }
 }
 
-/** A small message of the first lane. */
+/** A small message of the first channel. */
 export function numbered(number: number): PeerMessage {
   return { type: 'read-index-request', from: 'a', to: 'b', term: 1, context: number };
 }
 
-/** A message of the snapshot lane, of the given size. */
+/** A message of the snapshot channel, of the given size. */
 export function chunk(number: number, sizeBytes = 100): PeerMessage {
   return {
     type: 'snapshot-chunk',
@@ -78,7 +78,7 @@ export function chunk(number: number, sizeBytes = 100): PeerMessage {
   };
 }
 
-/** A message of the first lane, of the given size. */
+/** A message of the first channel, of the given size. */
 export function command(sizeBytes: number): PeerMessage {
   return {
     type: 'forward-commands',

@@ -53,7 +53,7 @@ export class Members {
   }
 }
 
-/** Waits until messages of both lanes get from one member to another; what was heard on the way is forgotten. */
+/** Waits until messages of both channels get from one member to another; what was heard on the way is forgotten. */
 export async function connected(sender: Member, to: string, receiver: Member): Promise<void> {
   const probes: readonly PeerMessage[] = [
     { type: 'timeout-now', from: 'a', to, term: 1 },

@@ -48,7 +48,7 @@ export class CallsWorld {
     return this.sent.map(({ message }) => message.commands.map(({ requestId }) => requestId));
   }
 
-  turn(): void {
+  iterate(): void {
     for (const message of this.calls.takeWrites()) this.sent.push({ to: this.leaderId, message });
     const context = this.calls.takeRead();
     if (context !== null) this.asked.push(context);
@@ -60,7 +60,7 @@ export class CallsWorld {
     for (const untilMs = this.nowMs + durationMs; this.nowMs < untilMs; ) {
       this.nowMs += 50;
       this.calls.tick();
-      this.turn();
+      this.iterate();
     }
     await settled();
   }

@@ -88,7 +88,7 @@ describe.each<{ way: string; command: ClientCommand }>([
     const fillers = Array.from({ length: 5 }, (_, at) => write(registering, `filler-${at}`));
     const freeing = write(command, 'freeing');
     world.leaderId = 'b';
-    world.turn();
+    world.iterate();
     await settled();
     expect([fillers.at(-1)?.ended, freeing.ended]).toEqual(['service_unavailable', null]);
     expect(world.sentIds.flat()[0]).toBe('freeing');
@@ -126,7 +126,7 @@ test("Consul's release overtakes neither the acquisition by its own session nor,
   watched(world.calls.write(onKey('unlock', otherSession, 20_000), 5_000, 'large'));
   watched(world.calls.write(registering, 5_000, 'register'));
   world.leaderId = 'b';
-  world.turn();
+  world.iterate();
   expect(world.sentIds.flat()).toEqual(['register', 'acquire', 'release', 'large']);
 });
 

@@ -29,7 +29,7 @@ function applyFirst(leases: readonly (RenewedLease | null)[]): void {
 
 test('heartbeats of one turn become one command with ascending leases, each once, and each gets its own answer', async () => {
   const answers = Promise.all([renew([7]), renew([3, 7]), renew([5, 3])]);
-  world.turn();
+  world.iterate();
   expect(sentLeases()).toEqual([[3, 5, 7]]);
   applyFirst([renewedAt(3), null, renewedAt(7)]);
   expect(await answers).toEqual([[renewedAt(7)], [renewedAt(3), renewedAt(7)], [null, renewedAt(3)]]);
@@ -38,12 +38,12 @@ test('heartbeats of one turn become one command with ascending leases, each once
 test('while two commands are in progress the next one collects heartbeats, and leaves when one returns', () => {
   for (const leaseId of [1, 2, 3, 4]) {
     void renew([leaseId]);
-    world.turn();
+    world.iterate();
   }
   expect([sentLeases(), world.calls.hasCallers]).toEqual([[[1], [2]], false]);
   applyFirst([renewedAt(1)]);
   expect(world.calls.hasCallers).toBe(true);
-  world.turn();
+  world.iterate();
   expect(sentLeases()[2]).toEqual([3, 4]);
 });
 
@@ -51,7 +51,7 @@ test('many large requests of one client do not delay the heartbeats of another o
   const large = Array.from({ length: maxLeasesPerCommand - 200 }, (_, index) => index + 1_000);
   for (let request = 0; request < 100; request++) void renew(large, 'one');
   for (let leaseId = 1; leaseId <= 200; leaseId++) void renew([leaseId], 'another');
-  world.turn();
+  world.iterate();
   expect(sentLeases().flat()).toContain(200);
 });
 
@@ -65,7 +65,7 @@ test('a command that fails fails each of its heartbeats', async () => {
 test('closing ends the heartbeats that still wait for a command, and all later ones', async () => {
   const sent = [1, 2].map((leaseId) => {
     const answer = renew([leaseId]).catch(({ code }) => code);
-    world.turn();
+    world.iterate();
     return answer;
   });
   const waiting = renew([3]);

@@ -20,11 +20,11 @@ function confirm(round: number, index: number | null): void {
 
 test('reads of one turn share one round, and later ones never join a round under way', async () => {
   const early = [read(), read()];
-  world.turn();
+  world.iterate();
   const late = read();
-  world.turn();
+  world.iterate();
   confirm(0, 10);
-  world.turn();
+  world.iterate();
   await settled();
   expect(world.asked).toEqual([firstContext, firstContext + 1]);
   expect(early.map(({ ended }) => ended)).toEqual(['done', 'done']);
@@ -33,7 +33,7 @@ test('reads of one turn share one round, and later ones never join a round under
 
 test('reads gather while a round is under way or the member is busy, but only until the next tick', () => {
   read();
-  world.turn();
+  world.iterate();
   read();
   expect([world.calls.hasCallers, world.calls.takeRead()]).toEqual([false, null]);
   world.calls.tick();
@@ -47,7 +47,7 @@ test('reads gather while a round is under way or the member is busy, but only un
 
 test('a read waits until this member has applied the confirmed index', async () => {
   const waiting = read();
-  world.turn();
+  world.iterate();
   confirm(0, 12);
   world.appliedIndex = 11;
   world.calls.endReads();
@@ -61,10 +61,10 @@ test('a read waits until this member has applied the confirmed index', async () 
 
 test('read context reuse: a read that could not be confirmed asks again under a new context', async () => {
   const waiting = read();
-  world.turn();
+  world.iterate();
   confirm(0, null);
   world.calls.tick();
-  world.turn();
+  world.iterate();
   expect(world.asked).toEqual([firstContext, firstContext + 1]);
   // A late answer to the first question counts for nothing.
   confirm(0, 1);
@@ -77,10 +77,10 @@ test('read context reuse: a read that could not be confirmed asks again under a 
 
 test('a read that nobody confirms in time fails as unavailable, wherever it waits', async () => {
   const arriving = read(100);
-  world.turn();
+  world.iterate();
   const waitingToApply = read(100);
   world.calls.tick();
-  world.turn();
+  world.iterate();
   confirm(1, 99);
   world.nowMs = 100;
   world.calls.tick();
@@ -90,7 +90,7 @@ test('a read that nobody confirms in time fails as unavailable, wherever it wait
 
 test('a read that fails blames the lack of a leader only when there is none', async () => {
   const late = world.calls.read(100, 100);
-  world.turn();
+  world.iterate();
   world.nowMs = 100;
   world.calls.tick();
   await expect(late).rejects.toThrow('could not confirm in time that its data is up to date');
@@ -103,17 +103,17 @@ test('a read that fails blames the lack of a leader only when there is none', as
 
 test('a member that is up to date waits for its entries, and one that catches up soon lets clients go elsewhere', async () => {
   const catchingUp = read(5_000, 100);
-  world.turn();
+  world.iterate();
   confirm(0, 12);
   world.nowMs = 100;
   world.calls.tick();
   await settled();
   expect(catchingUp.ended).toBe('service_unavailable');
   const first = read();
-  world.turn();
+  world.iterate();
   confirm(1, 10);
   const waiting = read(2_000, 100);
-  world.turn();
+  world.iterate();
   confirm(2, 12);
   world.nowMs = 2_000;
   world.calls.tick();
@@ -129,7 +129,7 @@ test('reads before catch-up: this member is level only from the moment a round t
   expect(world.calls.caughtUpAtMs).toBeNull();
   read();
   world.nowMs = 5;
-  world.turn();
+  world.iterate();
   world.nowMs = 40;
   confirm(0, 11);
   expect(world.calls.caughtUpAtMs).toBeNull();
@@ -144,7 +144,7 @@ test('a member that applies entries two seconds late still counts as up to date'
     world.appliedIndex = world.nowMs - 2_000;
     world.calls.tick();
     if (world.nowMs % 1_000 === 0) world.calls.confirm().catch(() => {});
-    world.turn();
+    world.iterate();
     for (const context of world.asked.splice(0)) confirm(context - firstContext, world.nowMs);
     world.calls.endReads();
     if (world.nowMs > 5_000) expect(isUpToDate(world.calls.caughtUpAtMs, world.nowMs)).toBe(true);

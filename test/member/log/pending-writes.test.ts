@@ -44,7 +44,7 @@ describe('a write', () => {
     world.leaderId = 'a';
     const one = submit('r1');
     const two = submit('r2');
-    world.turn();
+    world.iterate();
     expect(world.sentIds).toEqual([['r1', 'r2']]);
     apply('r1');
     apply('r2');
@@ -59,7 +59,7 @@ describe('a write', () => {
     submit('drain', { type: 'set-maintenance', name: 'svc', id: 'one', draining: true });
     submit('deregister', deregister);
     submit('other', { ...deregister, id: 'two' });
-    world.turn();
+    world.iterate();
     expect(world.sentIds).toEqual([['other', 'register', 'drain', 'deregister']]);
   });
 
@@ -72,14 +72,14 @@ describe('a write', () => {
     submit('destroy', { type: 'destroy-session', id: 's1' });
     submit('other claim', { type: 'release-claim', name: 'report', claimId: claimIdOf('b') });
     submit('other session', { type: 'destroy-session', id: 's2' });
-    world.turn();
+    world.iterate();
     expect(world.sentIds).toEqual([['other claim', 'other session', 'claim', 'release', 'lock', 'destroy']]);
   });
 
   test('ends together with the same one that a client sent again', async () => {
     world.leaderId = 'a';
     const both = [submit('r1'), submit('r1')];
-    world.turn();
+    world.iterate();
     expect(world.sentIds).toEqual([['r1']]);
     apply('r1');
     await settled();
@@ -96,7 +96,7 @@ describe('a write', () => {
   test('is passed on to the leader in one message, and ends when its entry is applied here', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     expect(world.sent).toEqual([
       {
         to: 'b',
@@ -117,7 +117,7 @@ describe('a write', () => {
     for (const id of ['r1', 'r2', 'r3', 'r4']) {
       submit(id, { ...deregister, id: 'x'.repeat(id === 'r3' ? 100_000 : 30_000) } as ClientCommand);
     }
-    world.turn();
+    world.iterate();
     expect(world.sentIds).toEqual([['r1', 'r2'], ['r3'], ['r4']]);
   });
 
@@ -134,7 +134,7 @@ describe('a write', () => {
     const write = submit('r1');
     world.nowMs += 20_000;
     world.leaderId = 'b';
-    world.turn();
+    world.iterate();
     await settled();
     expect([write.ended, world.sent]).toEqual(['service_unavailable', []]);
   });
@@ -143,17 +143,17 @@ describe('a write', () => {
     submit('r1');
     await world.pass(500);
     world.leaderId = 'b';
-    world.turn();
+    world.iterate();
     expect(world.sent).toHaveLength(1);
   });
 
   test('duplicate retry: is passed on again, under the same request id, when its leader is lost', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     world.leaderId = 'c';
     world.term = 2;
-    world.turn();
+    world.iterate();
     expect(world.sent.map(({ to }) => to)).toEqual(['b', 'c']);
     expect(world.sent[0]?.message).toEqual(world.sent[1]?.message);
     apply('r1');
@@ -164,7 +164,7 @@ describe('a write', () => {
   test('whose leader is lost and not replaced ends as unknown, never as unavailable', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     world.leaderId = null;
     await world.pass(1_600);
     expect(write.ended).toBe('outcome_unknown');
@@ -190,9 +190,9 @@ describe('a write', () => {
   test('whose message was lost with the connection is passed on again at the next tick', async () => {
     world.leaderId = 'b';
     submit('r1');
-    world.turn();
+    world.iterate();
     world.calls.unreachable('b');
-    world.turn();
+    world.iterate();
     expect(world.sent).toHaveLength(1);
     await world.pass(50);
     expect(world.sent).toHaveLength(2);
@@ -201,7 +201,7 @@ describe('a write', () => {
   test('is sent only once, however long its entry takes', async () => {
     world.leaderId = 'b';
     submit('r1');
-    world.turn();
+    world.iterate();
     await world.pass(4_900);
     expect(world.sent).toHaveLength(1);
   });
@@ -209,7 +209,7 @@ describe('a write', () => {
   test('is sent again after a snapshot, which may have replaced its entry', async () => {
     world.leaderId = 'b';
     submit('r1');
-    world.turn();
+    world.iterate();
     world.appliedIndex = 100;
     world.calls.restored();
     await world.pass(50);
@@ -220,7 +220,7 @@ describe('a write', () => {
     world.leaderId = 'b';
     const write = submit('r1');
     const heartbeat = submit('r2', heartbeats);
-    world.turn();
+    world.iterate();
     const later = submit('r3');
     world.appliedIndex += maxEntriesMissed + 1;
     world.calls.restored();
@@ -232,7 +232,7 @@ describe('a write', () => {
   test('ends with the error that its leader gives', async () => {
     world.leaderId = 'b';
     const failure = world.calls.write(command, 5_000, 'r1').catch((error) => error);
-    world.turn();
+    world.iterate();
     const error = { code: 'validation_error', message: 'name must not be empty.', field: 'name', retryAfterSeconds: 0 };
     world.calls.rejected(rejected(error));
     expect(await failure).toMatchObject({
@@ -245,7 +245,7 @@ describe('a write', () => {
   test('refused by the one member it was handed to, as overloaded, certainly never happened', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     world.calls.rejected(rejected(overloaded));
     await settled();
     expect(write.ended).toBe('service_unavailable');
@@ -254,10 +254,10 @@ describe('a write', () => {
   test('refused while an earlier copy may still be in a log has an unknown outcome', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     world.leaderId = 'c';
     world.term = 2;
-    world.turn();
+    world.iterate();
     world.calls.rejected(rejected(overloaded));
     await settled();
     expect(write.ended).toBe('outcome_unknown');
@@ -266,15 +266,15 @@ describe('a write', () => {
   test('does not fail with the late rejection of an earlier attempt that had the same request id', async () => {
     world.leaderId = 'b';
     submit('r1');
-    world.turn();
+    world.iterate();
     world.leaderId = 'c';
     world.term = 2;
-    world.turn();
+    world.iterate();
     const ofSecondCopy = rejected(overloaded);
     apply('r1');
     world.appliedIndex++;
     const nextAttempt = submit('r1');
-    world.turn();
+    world.iterate();
     world.calls.rejected(ofSecondCopy);
     apply('r1');
     await settled();
@@ -284,9 +284,9 @@ describe('a write', () => {
   test('refused because the other does not lead waits for the next tick, and no longer than it may', async () => {
     world.leaderId = 'b';
     const write = submit('r1');
-    world.turn();
+    world.iterate();
     world.calls.rejected(rejected(null));
-    world.turn();
+    world.iterate();
     expect(world.sent).toHaveLength(1);
     await world.pass(50);
     expect(world.sent).toHaveLength(2);
@@ -314,7 +314,7 @@ describe('a write', () => {
     submit('d1', { ...deregister, id: 'two' });
     submit('r2');
     submit('h1', heartbeats);
-    world.turn();
+    world.iterate();
     const sent = world.sent.flatMap(({ message }) => message.commands.map(({ requestId }) => requestId));
     expect(sent).toEqual(['h1', 'd1', 'r1', 'r2']);
   });

@@ -68,7 +68,7 @@ test('applies a long backlog for a few milliseconds a turn, within entries too',
 
 test('answers its leader while it applies a long backlog', () => {
   const { world, raft, replica } = memberBehind();
-  replica.turn();
+  replica.iterate();
   const heartbeat: HeartbeatRequest = {
     type: 'heartbeat-request',
     from: 'b',
@@ -81,7 +81,7 @@ test('answers its leader while it applies a long backlog', () => {
     readRound: 7,
   };
   raft.step(heartbeat);
-  replica.turn();
+  replica.iterate();
   expect(world.sent).toMatchObject([{ type: 'heartbeat-response', to: 'b', readRound: 7 }]);
   expect(raft.status().appliedIndex).toBeLessThan(10);
 });
@@ -89,9 +89,9 @@ test('answers its leader while it applies a long backlog', () => {
 test('applies nothing and plans no turn while the history is full', () => {
   const { world, raft, replica } = memberBehind();
   world.mayApply = false;
-  replica.turn();
+  replica.iterate();
   expect([raft.status().appliedIndex, world.planned]).toEqual([0, null]);
   world.mayApply = true;
-  replica.turn();
+  replica.iterate();
   expect(raft.status().appliedIndex).toBeGreaterThan(0);
 });

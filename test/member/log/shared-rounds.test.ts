@@ -9,7 +9,7 @@ const key = { name: 'orders', id: 'orders-1' };
 /** Sends 500 heartbeats a second to each member, and counts what one member does in the second of two seconds. */
 async function busySecond(clocksAheadMs: readonly number[]) {
   const syncs = vi.spyOn(silentMetrics, 'writeCompleted');
-  const turns = vi.spyOn(Replica.prototype, 'turn');
+  const turns = vi.spyOn(Replica.prototype, 'iterate');
   const clock = new HandClock();
   const cluster = new MemoryCluster({ tickMs: 50, electionTimeoutMs: 500, raftHeartbeatMs: 100 }, clock);
   onTestFinished(async () => {

@@ -478,7 +478,7 @@ describe('a read', () => {
 
   test('begins in its turn, with the state of that moment', async () => {
     let begin = () => {};
-    const turn = vi.spyOn(world.scheduler, 'turn').mockImplementationOnce(
+    const turn = vi.spyOn(world.scheduler, 'waitInLane').mockImplementationOnce(
       () =>
         new Promise<void>((resolve) => {
           begin = resolve;
@@ -493,7 +493,7 @@ describe('a read', () => {
   });
 
   test('in one service does not wait for searches, and a stale one waits for nothing', async () => {
-    const turn = vi.spyOn(world.scheduler, 'turn');
+    const turn = vi.spyOn(world.scheduler, 'waitInLane');
     world.machine.register('one', 'only');
     await world.registry.getInstances('one', {});
     await world.registry.list({ limit: 1 });
@@ -502,7 +502,7 @@ describe('a read', () => {
   });
 
   test('that thousands can share is returned in a turn of its own', async () => {
-    const turn = vi.spyOn(world.scheduler, 'turn');
+    const turn = vi.spyOn(world.scheduler, 'waitInLane');
     await world.registry.dependencies({ client: 'a' });
     await world.registry.overview({ client: 'b' });
     await world.registry.history({}, { client: 'c' });

@@ -244,8 +244,8 @@ describe('a watch', () => {
   test('from an unknown position waits for its turn before it searches the state', async () => {
     register('web');
     let giveTurn = () => {};
-    const ownTurn = scheduler.turn.bind(scheduler);
-    vi.spyOn(scheduler, 'turn').mockImplementation((lane, client) =>
+    const ownTurn = scheduler.waitInLane.bind(scheduler);
+    vi.spyOn(scheduler, 'waitInLane').mockImplementation((lane, client) =>
       lane === 'watch'
         ? new Promise((resolve) => {
             giveTurn = resolve;

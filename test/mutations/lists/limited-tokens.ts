@@ -7,7 +7,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A token gets a limit that a member of an earlier release would ignore',
-    file: 'src/state/registry/token-rows.ts',
+    file: 'src/state/registry/token-codecs.ts',
     search: 'if (read_services) return levelFor.limitedReaders;',
     replacement: '',
     caughtBy: caughtIn('tokens'),

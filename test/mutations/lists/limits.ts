@@ -336,8 +336,8 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'Writes on the last connections that waited during a pause are carried out',
     file: 'src/member/leases/pause-detector.ts',
-    search: 'const backlogTurns = 1_000;',
-    replacement: 'const backlogTurns = 100;',
+    search: 'const backlogIterations = 1_000;',
+    replacement: 'const backlogIterations = 100;',
     caughtBy: [{ test: 'test/member/leases/pause-detector.test.ts', named: 'until it has read all that waited' }],
   },
   {
@@ -355,7 +355,7 @@ export const limitMutations: readonly Mutation[] = [
     search: '    client,\n    arrivedMs,\n',
     replacement: '    client,\n',
     caughtBy: [
-      { test: 'test/server/api/admission/request-turns.gate.test.ts', named: 'keeps the time of its arrival' },
+      { test: 'test/server/api/admission/request-lanes.gate.test.ts', named: 'keeps the time of its arrival' },
     ],
   },
   {
@@ -430,15 +430,15 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/server/api/grpc/protocol/server-call.ts',
     search: "run('release'",
     replacement: "run('receive'",
-    caughtBy: [{ test: 'test/server/api/admission/socket-turns.gate.test.ts', named: 'gives all back' }],
+    caughtBy: [{ test: 'test/server/api/admission/socket-queues.gate.test.ts', named: 'gives all back' }],
   },
   {
     problem: null,
     title: 'The line of a client keeps its closed connections',
-    file: 'src/server/api/admission/socket-turns.ts',
+    file: 'src/server/api/admission/socket-queues.ts',
     search: 'lines.get(socket)?.release();',
     replacement: '',
-    caughtBy: [{ test: 'test/server/api/admission/socket-turns.gate.test.ts', named: 'is not kept by its request' }],
+    caughtBy: [{ test: 'test/server/api/admission/socket-queues.gate.test.ts', named: 'is not kept by its request' }],
   },
   {
     problem: null,
@@ -446,7 +446,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/server/api/grpc/protocol/client-connection.ts',
     search: '!destroyed || areLastCalls',
     replacement: '!destroyed',
-    caughtBy: [{ test: 'test/server/api/admission/socket-turns.gate.test.ts', named: 'is served after' }],
+    caughtBy: [{ test: 'test/server/api/admission/socket-queues.gate.test.ts', named: 'is served after' }],
   },
   {
     problem: null,

@@ -74,7 +74,7 @@ export const operationMutations: readonly Mutation[] = [
     problem: null,
     title: 'An update ends with the result of an earlier attempt',
     file: 'src/member/log/pending-writes.ts',
-    search: 'isOtherAttempt(command, row.command)',
+    search: 'isOtherAttempt(command, write.command)',
     replacement: 'false',
     caughtBy: [
       { test: 'test/member/service/repeated-update.gate.test.ts', named: 'a late copy of an earlier attempt' },

@@ -138,7 +138,7 @@ export const raftMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'The short wait for a turn stays when the leader was heard again',
+    title: 'The short wait by rank stays when the leader was heard again',
     file: 'src/consensus/raft/roles/roles.ts',
     search: 'if (isFound || this.#contact.isDoubtful)',
     replacement: 'if (isFound)',

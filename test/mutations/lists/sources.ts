@@ -8,8 +8,8 @@ export const sourceMutations: readonly Mutation[] = [
     problem: null,
     title: 'The change of a deposed holder of a source applies',
     file: 'src/state/registry/sources/source-table.ts',
-    search: 'if (!row || holder?.leaseId !== command.leaseId)',
-    replacement: 'if (!row || !holder)',
+    search: 'if (!state || holder?.leaseId !== command.leaseId)',
+    replacement: 'if (!state || !holder)',
     caughtBy: [simulator],
   },
   {

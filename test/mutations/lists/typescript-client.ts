@@ -55,7 +55,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...kept,
     problem: 35,
     title: 'Who stops does not wait for a registration under way',
-    search: 'Promise.all([this.#lastWrite, ',
+    search: 'Promise.all([this.#writes.ended, ',
     replacement: 'Promise.all([',
     ...caughtByKeptTest('while it is being registered again, and is not listed afterwards'),
   },

@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { lanePath, toBuffer } from '../../../src/consensus/transport/grpc/peer-service.ts';
+import { channelPath, toBuffer } from '../../../src/consensus/transport/grpc/peer-service.ts';
 import { encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
 import { clientOptions, peerTls } from '../../../src/consensus/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../../src/consensus/transport/tls/server-names.ts';
@@ -93,7 +93,7 @@ function send({ credentials, sender }: Attacker, to: string, port: number, messa
   });
   return new Promise<grpc.status>((resolve) => {
     const stream = client.makeClientStreamRequest<Uint8Array, Uint8Array>(
-      lanePath('exchange'),
+      channelPath('exchange'),
       toBuffer,
       (bytes) => bytes,
       new grpc.Metadata(),

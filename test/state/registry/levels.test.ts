@@ -4,7 +4,7 @@ import { parseRegistration } from '../../../src/shared/model/validation/instance
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { fields, levelOfCheckField } from '../../../src/shared/replicated/stored/fields.ts';
-import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
+import { codecOf, commandTypes } from '../../../src/state/registry/command-table.ts';
 import { levelOf } from '../../../src/state/registry/levels.ts';
 import { optionalSamples, plainSample } from '../../fields/samples.ts';
 
@@ -32,7 +32,7 @@ const contents: Readonly<Record<number, string>> = {
 
 test('every command and field has the feature level that introduced it (src/shared/replicated/feature-levels.ts)', () => {
   const declared = [
-    ...commandTypes.map((type) => [type, rowOf(type).level]),
+    ...commandTypes.map((type) => [type, codecOf(type).level]),
     ...Object.entries(fields).map(([name, { level }]) => [`.${name}`, level]),
     ...Object.entries(levelOfCheckField).map(([name, level]) => [`check.${name}`, level]),
   ];

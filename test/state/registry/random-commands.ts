@@ -8,7 +8,7 @@ import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
-import { commandTypes, rowOf } from '../../../src/state/registry/command-table.ts';
+import { codecOf, commandTypes } from '../../../src/state/registry/command-table.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { sample } from '../../fields/samples.ts';
 import { captureOf, entry } from '../../harness/machine-driver.ts';
@@ -79,7 +79,7 @@ export class RandomLog {
     if (given && !this.#leases.includes(given)) this.#leases.push(given);
     const command = this.#command(state);
     this.#registered = command.type === 'register' ? command.registration : null;
-    return entry(rowOf(command.type).check === null ? '' : this.#requestId(), command, this.#stamp());
+    return entry(codecOf(command.type).check === null ? '' : this.#requestId(), command, this.#stamp());
   }
 
   #requestId(): string {
@@ -366,7 +366,7 @@ export class RandomLog {
       return { type: 'deregister', name, id, leaseId: null };
     }
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
-    const isBounded = rowOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
+    const isBounded = codecOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
     return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;
   }
 

@@ -1,5 +1,5 @@
 import type { InstanceCommand } from '../../../src/shared/replicated/machine.ts';
-import type { ClientCommand } from '../../../src/state/registry/command-rows.ts';
+import type { ClientCommand } from '../../../src/state/registry/command-codecs.ts';
 
 /**
  * The client commands that do not carry the environments of their caller, each with the reason. A new command fails to

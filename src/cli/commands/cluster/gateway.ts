@@ -1,13 +1,13 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import type { ZodType } from 'zod';
-import { addressOf } from '../../../server/config/addresses.ts';
 import { createLogger } from '../../../server/config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../server/config/option-schemas.ts';
 import { variableOf } from '../../../server/config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
 import { version } from '../../../shared/base/runtime/version.ts';
 import { adviseOnBrackets } from '../../../shared/base/text/brackets.ts';
+import { endpointText } from '../../../shared/replicated/endpoints.ts';
 import { caOption, readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
@@ -105,13 +105,13 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
 
 async function gateway(options: GatewayOptions): Promise<void> {
   const { endpoints, host, port: restPort, logLevel } = options;
-  const address = addressOf(host, restPort);
+  const address = endpointText({ host, port: restPort });
   const logger = createLogger(logLevel, { gateway: address });
   logger.info({ version, pid: process.pid, endpoints }, 'starting');
   const signals = watchStopSignals();
   void signals.again.then(() => process.exit(exitCodes.failure));
   const running = await start(options, logger);
-  const xds = options.xdsPort === undefined ? undefined : addressOf(host, options.xdsPort);
+  const xds = options.xdsPort === undefined ? undefined : endpointText({ host, port: options.xdsPort });
   logger.info({ rest: `${options.tlsCert ? 'https' : 'http'}://${address}`, xds }, 'serving');
 
   logger.info({ reason: await signals.first }, 'stopping; a second signal ends the process at once');

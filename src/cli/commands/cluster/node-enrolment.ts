@@ -1,4 +1,5 @@
 import { caIn } from '../../../client/calls/member.ts';
+import { splitCertificates } from '../../../shared/base/trust.ts';
 import type {
   CreatedNodeInvitation,
   NodeInvitationRecord,
@@ -112,10 +113,8 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
   const { write, environments, read_services, read_keys, write_keys } = rightsIn(flags);
   const valid_seconds = Math.ceil(parseDurationMs(flags.expires, '--expires', maxInvitationSeconds * 1_000) / 1_000);
   // A member with the operator's own certificate does not know its CA, so the hosts get the CA from --ca.
-  const ca = caIn(readCa({ ca: flags.ca }))
-    ?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
-    ?.join('\n')
-    .concat('\n');
+  const certificates = splitCertificates(caIn(readCa({ ca: flags.ca })) ?? '');
+  const ca = certificates.map((certificate) => `${certificate}\n`).join('') || undefined;
   const rights = { write, environments, read_services, read_keys, write_keys };
   const body = { nodes, ...rights, uses: Number(flags.uses), valid_seconds, ca };
   parseNodeInvitationRequest(body);

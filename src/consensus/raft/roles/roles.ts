@@ -138,12 +138,12 @@ export class Roles {
    */
   exited(peer: NodeId): void {
     if (this.#state.role !== 'follower' || this.#leaderId !== peer) return;
-    const turn = memberIds(this.#membership)
+    const rank = memberIds(this.#membership)
       .filter((id) => id !== peer && isVoter(this.#membership, id))
       .indexOf(this.#id);
-    if (turn < 0) return;
+    if (rank < 0) return;
     this.#contact.doubted();
-    this.#electionTimer.shorten(this.#nowTick, 1 + turn * Math.ceil(this.#config.electionTicks / 4));
+    this.#electionTimer.shorten(this.#nowTick, 1 + rank * Math.ceil(this.#config.electionTicks / 4));
   }
 
   #witnessServingLeader(): void {

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../raft/types.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../address.ts';
-import type { PeerLane } from '../lanes.ts';
-import { defaultLimits, laneOf, type TransportLimits } from '../limits.ts';
+import type { PeerChannel } from '../channels.ts';
+import { channelOf, defaultLimits, type TransportLimits } from '../limits.ts';
 import { Invitations } from '../tls/invitations.ts';
 import { peerTls } from '../tls/peer-tls.ts';
 import {
@@ -37,18 +37,18 @@ export interface GrpcTransportOptions {
   readonly protocolVersion?: number;
 }
 
-/** Connects members over gRPC. Each member keeps one outgoing stream open to every peer on each lane (see `lanes`). */
+/** Connects members over gRPC. Each member keeps one outgoing stream open to every peer on each channel (see `channels`). */
 export class GrpcTransport implements Transport {
   readonly invitations = new Invitations();
   readonly #options: GrpcTransportOptions;
-  readonly #connections = new Map<NodeId, Readonly<Record<PeerLane, PeerConnection>>>();
-  /** Peers that will be reported as unreachable at the end of this turn of the event loop. */
+  readonly #connections = new Map<NodeId, Readonly<Record<PeerChannel, PeerConnection>>>();
+  /** Peers that will be reported as unreachable at the end of this iteration of the event loop. */
   readonly #unreachable = new Set<NodeId>();
   /** Peers whose address refuses connections, and that are not reported as exited yet. */
   readonly #refusing = new Set<NodeId>();
   readonly #addresses = new Map<NodeId, string>();
   /** The options that all peer connections share; `null` while the peer port is closed. */
-  #peerOptions: Omit<PeerConnectionOptions, 'to' | 'addresses' | 'lane'> | null = null;
+  #peerOptions: Omit<PeerConnectionOptions, 'to' | 'addresses' | 'channel'> | null = null;
   #server: PeerServer | null = null;
   #identity: PeerIdentity | null = null;
   #handler: TransportHandler | null = null;
@@ -117,7 +117,7 @@ export class GrpcTransport implements Transport {
   #connect(peer: NodeId, address: Address, ...others: readonly Address[]): void {
     if (!this.#peerOptions || this.#closing) return;
     const options = { ...this.#peerOptions, to: peer, addresses: [address, ...others] as const };
-    // Both lanes to a peer fail for the same reason, so they share one filter for repeated reports.
+    // Both channels to a peer fail for the same reason, so they share one filter for repeated reports.
     const reasons = new RepeatedReasons();
     const events = {
       unreachable: () => this.#reportUnreachable(peer),
@@ -129,12 +129,12 @@ export class GrpcTransport implements Transport {
         if (reasons.isDue(reason)) this.#handler?.refused(peer, reason);
       },
     };
-    const open = (lane: PeerLane) => {
+    const open = (channel: PeerChannel) => {
       const opened = () => {
         this.#refusing.delete(peer);
-        if (lane === 'exchange') this.#handler?.connected(peer);
+        if (channel === 'exchange') this.#handler?.connected(peer);
       };
-      return new PeerConnection({ ...options, lane }, { ...events, opened });
+      return new PeerConnection({ ...options, channel }, { ...events, opened });
     };
     this.#addresses.set(peer, formatAddress(address));
     this.#connections.set(peer, { exchange: open('exchange'), snapshots: open('snapshots') });
@@ -142,15 +142,17 @@ export class GrpcTransport implements Transport {
 
   send(to: NodeId, message: PeerMessage, mayWait = false): boolean {
     const connections = this.#connections.get(to);
-    if (connections) return connections[laneOf(message)].send(message, mayWait);
+    if (connections) return connections[channelOf(message)].send(message, mayWait);
     this.#reportUnreachable(to);
     return false;
   }
 
-  queuedBytes(to: NodeId, lane?: PeerLane): number {
+  queuedBytes(to: NodeId, channel?: PeerChannel): number {
     const connections = this.#connections.get(to);
     if (!connections) return 0;
-    return lane ? connections[lane].queuedBytes : connections.exchange.queuedBytes + connections.snapshots.queuedBytes;
+    return channel
+      ? connections[channel].queuedBytes
+      : connections.exchange.queuedBytes + connections.snapshots.queuedBytes;
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {
@@ -167,7 +169,7 @@ export class GrpcTransport implements Transport {
 
   async #close(): Promise<void> {
     this.#server?.stopDelivering();
-    const connections = [...this.#connections.values()].flatMap((byLane) => Object.values(byLane));
+    const connections = [...this.#connections.values()].flatMap((byChannel) => Object.values(byChannel));
     await Promise.all(connections.map((connection) => connection.close(closeGraceMs)));
     this.#server?.close();
   }
@@ -181,7 +183,7 @@ export class GrpcTransport implements Transport {
   }
 
   /**
-   * Reports asynchronously and at most once per event loop turn, so that the handler is never called from within
+   * Reports asynchronously and at most once per event loop iteration, so that the handler is never called from within
    * `send`.
    */
   #reportUnreachable(peer: NodeId): void {

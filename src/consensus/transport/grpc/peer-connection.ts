@@ -2,14 +2,14 @@ import { once } from 'node:events';
 import * as grpc from '@grpc/grpc-js';
 import type { NodeId } from '../../raft/types.ts';
 import { type Address, formatAddress } from '../address.ts';
-import type { PeerLane } from '../lanes.ts';
+import type { PeerChannel } from '../channels.ts';
 import type { TransportLimits } from '../limits.ts';
 import { encodeBatch } from '../peer-codec.ts';
 import { clientOptions, type PeerTls } from '../tls/peer-tls.ts';
 import type { ConnectionProblem, PeerIdentity, PeerMessage } from '../transport.ts';
 import { Backoff } from './backoff.ts';
 import { BoundedQueue } from './bounded-queue.ts';
-import { isRefusal, keepaliveOptions, lanePath, toBuffer } from './peer-service.ts';
+import { channelPath, isRefusal, keepaliveOptions, toBuffer } from './peer-service.ts';
 import { type ProbeProblem, probe } from './probe.ts';
 import { maxHandshakeTimeouts, type TransportTimings } from './timings.ts';
 
@@ -18,7 +18,7 @@ const { connectivityState } = grpc;
 const lingerMs = 3;
 
 const channelOptions: grpc.ChannelOptions = {
-  // Every stream gets its own TCP connection, so lanes do not share one, and a new stream does not inherit a dying one.
+  // Every stream gets its own TCP connection, so channels do not share one, and a new stream does not inherit a dying one.
   'grpc.use_local_subchannel_pool': 1,
   // Peers are reached directly, whatever proxy the environment names for other traffic.
   'grpc.enable_http_proxy': 0,
@@ -33,7 +33,7 @@ export interface PeerConnectionOptions {
   readonly to: NodeId;
   /** The addresses at which the peer may listen. Connection attempts rotate through them. */
   readonly addresses: readonly [Address, ...Address[]];
-  readonly lane: PeerLane;
+  readonly channel: PeerChannel;
   readonly identity: PeerIdentity;
   /** The TLS settings; `null` for plaintext. */
   readonly tls: PeerTls | null;
@@ -73,7 +73,7 @@ type State =
   | { readonly kind: 'closed' };
 
 /**
- * The connection to one peer on one lane: a long-lived gRPC stream that is reopened with backoff whenever it breaks.
+ * The connection to one peer on one channel: a long-lived gRPC stream that is reopened with backoff whenever it breaks.
  */
 export class PeerConnection {
   readonly #options: PeerConnectionOptions;
@@ -97,7 +97,7 @@ export class PeerConnection {
     this.#events = events;
     this.#timings = options.timings;
     this.#tls = options.tls && clientOptions(options.tls, options.to);
-    this.#queue = new BoundedQueue(options.limits.queue[options.lane]);
+    this.#queue = new BoundedQueue(options.limits.queue[options.channel]);
     const { firstRetryMs, longestRetryMs, firstRefusedRetryMs, longestRefusedRetryMs } = options.timings;
     this.#retries = new Backoff(firstRetryMs, longestRetryMs);
     this.#refusedRetries = new Backoff(firstRefusedRetryMs, longestRefusedRetryMs);
@@ -291,7 +291,7 @@ export class PeerConnection {
 
   #open(client: grpc.Client): State {
     const stream = client.makeClientStreamRequest<Uint8Array, Uint8Array>(
-      lanePath(this.#options.lane),
+      channelPath(this.#options.channel),
       toBuffer,
       (bytes) => bytes,
       (error) => {

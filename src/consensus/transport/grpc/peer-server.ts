@@ -1,8 +1,8 @@
 import * as grpc from '@grpc/grpc-js';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import type { NodeId } from '../../raft/types.ts';
+import { channels } from '../channels.ts';
 import { checkEnvelope } from '../envelope.ts';
-import { lanes } from '../lanes.ts';
 import { type DecodedBatch, decodeBatch } from '../peer-codec.ts';
 import type { Invitations } from '../tls/invitations.ts';
 import type { PeerTls } from '../tls/peer-tls.ts';
@@ -31,7 +31,7 @@ export interface PeerServerOptions {
 }
 
 /**
- * This is enough for seven members with two lanes each, including connections that are being opened or broke unnoticed.
+ * This is enough for seven members with two channels each, including connections that are being opened or broke unnoticed.
  */
 const maxConnections = 112;
 
@@ -70,7 +70,7 @@ export class PeerServer {
       'grpc.max_concurrent_streams': 1,
     });
     const serve = (call: PeerCall, answer: grpc.sendUnaryData<Uint8Array>) => this.#serve(call, answer);
-    this.#server.addService(peerService, Object.fromEntries(lanes.map((lane) => [lane, serve])));
+    this.#server.addService(peerService, Object.fromEntries(channels.map((channel) => [channel, serve])));
   }
 
   /** @throws Error that names the address if it cannot be bound. All sockets are closed in that case. */

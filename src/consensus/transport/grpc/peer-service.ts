@@ -1,12 +1,12 @@
 import * as grpc from '@grpc/grpc-js';
-import { lanes, type PeerLane } from '../lanes.ts';
+import { channels, type PeerChannel } from '../channels.ts';
 import type { TransportTimings } from './timings.ts';
 
-const methodNames: Readonly<Record<PeerLane, string>> = { exchange: 'Exchange', snapshots: 'Snapshots' };
+const methodNames: Readonly<Record<PeerChannel, string>> = { exchange: 'Exchange', snapshots: 'Snapshots' };
 
-/** The path of a lane's method in `proto/internal/raft.proto`. */
-export function lanePath(lane: PeerLane): string {
-  return `/manifest.raft.v1.Peer/${methodNames[lane]}`;
+/** The path of a channel's method in `proto/internal/raft.proto`. */
+export function channelPath(channel: PeerChannel): string {
+  return `/manifest.raft.v1.Peer/${methodNames[channel]}`;
 }
 
 /** Wraps bytes in a Buffer without copying them, as gRPC needs it for encoded batches. */
@@ -16,10 +16,10 @@ export function toBuffer(bytes: Uint8Array): Buffer {
 
 /** The definition of the gRPC service `Peer`. Batches pass through as bytes, because `peer-codec.ts` encodes them. */
 export const peerService = Object.fromEntries(
-  lanes.map((lane) => [
-    lane,
+  channels.map((channel) => [
+    channel,
     {
-      path: lanePath(lane),
+      path: channelPath(channel),
       requestStream: true,
       responseStream: false,
       requestSerialize: toBuffer,

@@ -134,7 +134,7 @@ export class LocalLocks implements LockService {
     const options = readiness.forHolders(given);
     await readiness.ready(options);
     // A filter by environment alone passes over all locks.
-    await this.#context.scheduler.turn(query.name === undefined ? 'long' : 'request', options.client);
+    await this.#context.scheduler.waitInLane(query.name === undefined ? 'long' : 'request', options.client);
     const { locks, total, hasMore } = this.#claims.page(query, limit, cursor ? lockOfCursor(cursor) : undefined);
     const last = locks.at(-1);
     const response = {

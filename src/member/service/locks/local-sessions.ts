@@ -80,7 +80,7 @@ export class LocalSessions implements SessionService {
     const { readiness } = this.#calls;
     if (options.longPoll) await this.#untilChanged(options.longPoll, options);
     await readiness.ready(options);
-    await this.#context.scheduler.turn(query.id === undefined ? 'long' : 'request', options.client);
+    await this.#context.scheduler.waitInLane(query.id === undefined ? 'long' : 'request', options.client);
     if (options.isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
     const sessions = this.#select(query);
     const found = { sessions, index: this.#sessions.index, stalenessMs: readiness.stalenessMs(options) };

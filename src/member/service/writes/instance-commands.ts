@@ -7,7 +7,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CommandResult, InstanceCommand, SetMaintenanceCommand } from '../../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { maxActorCharacters } from '../../../state/registry/commands.ts';
-import { asLogged } from '../../../state/registry/drains/drain-rows.ts';
+import { asLogged } from '../../../state/registry/drains/drain-codecs.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import type { WriteOptions } from '../../context/members-service.ts';
 import type { GuardedDrains } from '../guarded-drains.ts';

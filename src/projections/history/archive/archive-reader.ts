@@ -170,7 +170,7 @@ export abstract class ArchiveReader {
     return page ? [...page].reverse() : null;
   }
 
-  /** Works like `around`, but does not wait for its turn. */
+  /** Works like `around`, but does not wait in the queue. */
   async read(revision: number): Promise<Events | null> {
     if (revision <= this.startRevision || revision > this.lastRevision) return null;
     if (revision > this.storedRevision) {

@@ -79,7 +79,7 @@ export class EventArchive extends ArchiveReader {
   #cancelRound: (() => void) | null = null;
   #rounds = 0;
   #failure: string | null = null;
-  #turn: Promise<void> = Promise.resolve();
+  #queue: Promise<void> = Promise.resolve();
 
   /**
    * @param database returns the database, which must be open when `open` is called
@@ -254,13 +254,13 @@ export class EventArchive extends ArchiveReader {
     return sync && this.#restarts.owed.size > 0 ? this.#storeWithAllOwed(count) : this.#storeRound(sync, count);
   }
 
-  /** The log is about to lose the entries that show which events are owed. New events are stored between the turns. */
+  /** The log is about to lose the entries that show which events are owed. New events are stored between the steps. */
   async #storeWithAllOwed(count: number): Promise<void> {
     await this.#storeRound(false, count);
     const revisions = this.#owedRevisions();
     for (let left = Number.POSITIVE_INFINITY; revisions.length > 0 && revisions.length < left; ) {
       left = revisions.length;
-      await this.#inTurn(async (database) => {
+      await this.#enqueue(async (database) => {
         if ((await this.#prepare(database)) > 0) await this.#writeOwed(database, revisions);
       });
     }
@@ -271,7 +271,7 @@ export class EventArchive extends ArchiveReader {
     this.#cancelPlannedRound();
     const lastRevision = this.storedRevision + count;
     if (count < this.waiting.length) this.#storeSoon();
-    return this.#inTurn(async (database) => {
+    return this.#enqueue(async (database) => {
       const allowedBytes = await this.#prepare(database);
       if (allowedBytes <= 0) return this.#limitWaiting();
       while (this.storedRevision < lastRevision) if (!(await this.#storePage(database))) return;
@@ -334,7 +334,7 @@ export class EventArchive extends ArchiveReader {
     const puts = pagesOf(events).flatMap(putsOf);
     // This is checked again after each wait, because the archive can be reset at any time.
     const fits = () => last.revision === this.missingRevision && !this.#isOutdated;
-    return this.#inTurn(async (database) => {
+    return this.#enqueue(async (database) => {
       const allowedBytes = await this.#prepare(database);
       const sizeBytes = await this.#sizeOf(database);
       if (allowedBytes <= 0 || !fits()) return;
@@ -392,8 +392,8 @@ export class EventArchive extends ArchiveReader {
   }
 
   /** Runs changes of the database one at a time. A failure disables the archive, but does not stop the member. */
-  #inTurn(work: (database: Database) => Promise<void>): Promise<void> {
-    this.#turn = this.#turn.then(async () => {
+  #enqueue(work: (database: Database) => Promise<void>): Promise<void> {
+    this.#queue = this.#queue.then(async () => {
       if (!this.database) return;
       try {
         await work(this.database);
@@ -408,7 +408,7 @@ export class EventArchive extends ArchiveReader {
         if (damagedTable.test(this.#failure)) await this.#discardDatabase?.().catch(() => {});
       }
     });
-    return this.#turn;
+    return this.#queue;
   }
 
   get #oldestTenth(): number {

@@ -12,7 +12,7 @@ const rounds = 8;
 
 /**
  * Keeps a `Backlog` ticket while connections wait in the kernel's accept queue, so that leases age slowly while
- * heartbeats may be stuck there. Node accepts one connection in each turn of the event loop.
+ * heartbeats may be stuck there. Node accepts one connection in each iteration of the event loop.
  *
  * The kernel's queue is not fair, and one client can keep it from ever being empty. So the ticket is returned when a
  * client has used its share of connections, unless heartbeats of other clients wait behind that client.
@@ -54,7 +54,7 @@ export class AcceptQueue {
   }
 
   /**
-   * Checks once per turn of the event loop whether the queue is empty, which it is when a whole turn accepted nothing.
+   * Checks once per iteration of the event loop whether the queue is empty, which it is when a whole iteration accepted nothing.
    */
   #untilEmpty(acceptedBefore: number): void {
     const accepted = this.#accepted;

@@ -4,7 +4,7 @@ import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
 import type { HeapGuard, OpenConnection } from './heap-guard.ts';
-import { endInTurns } from './socket-turns.ts';
+import { paceEnds } from './socket-queues.ts';
 
 const logEveryMs = 60_000;
 
@@ -62,7 +62,7 @@ export class Connections {
       socket.destroy();
       return;
     }
-    endInTurns(socket, client);
+    paceEnds(socket, client);
     const ofClient = this.#byClient.get(client) ?? { client, idle: new Set(), busy: new Set() };
     const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
     if (this.#bySocket.size >= this.#limit) {
@@ -86,7 +86,7 @@ export class Connections {
     this.#bySocket.delete(socket);
     this.#bySocket.set(secured, connection);
     connection.socket = secured;
-    endInTurns(secured, connection.client);
+    paceEnds(secured, connection.client);
   }
 
   /** Returns the client with the most connections. */

@@ -101,7 +101,7 @@ export class HeldMemory {
       const { socket, sinceMs, isStream, bytes } = held;
       if (nowMs - sinceMs < this.#timeoutMs) break;
       if (isStream || nowMs - sinceMs < this.#timeoutMs * (1 + bytes / bytesPerTimeout)) continue;
-      // The scheduler spreads the closing over several turns, because thousands of sockets can be overdue at once.
+      // The scheduler spreads the closing over several iterations, because thousands of sockets can be overdue at once.
       processScheduler.run('release', clientOf(socket.remoteAddress), () => socket.destroy());
       held.set(0);
     }

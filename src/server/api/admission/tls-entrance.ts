@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { onTlsError } from '../../../shared/listeners/node-internals.ts';
 import type { Connections } from './connections.ts';
-import { receiveInTurn } from './socket-turns.ts';
+import { receiveWhenFree } from './socket-queues.ts';
 
 /** The TLS settings of the ports for clients. */
 export interface ClientTls {
@@ -61,8 +61,8 @@ export class TlsEntrance {
     socket.once('close', () => this.#silent.delete(socket));
     socket.once('data', (packet: Buffer) => {
       socket.pause().unshift(packet);
-      // The handshake waits for its turn, because it takes a millisecond and thousands of clients can connect at once.
-      receiveInTurn(socket, () => {
+      // The handshake waits in the queue, because it takes a millisecond and thousands of clients can connect at once.
+      receiveWhenFree(socket, () => {
         this.#silent.delete(socket);
         if (socket.destroyed) return;
         socket.setTimeout(0).off('timeout', destroy).off('end', destroy);

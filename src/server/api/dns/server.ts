@@ -95,7 +95,7 @@ export class DnsServer {
           const message = Buffer.concat([Buffer.of(response.length >> 8, response.length & 0xff), response]);
           held.set(message.length + unread.length);
           await new Promise((written) => socket.write(message, written));
-          if (!processScheduler.hasTime()) await processScheduler.turn('request', clientOf(address));
+          if (!processScheduler.hasTime()) await processScheduler.waitInLane('request', clientOf(address));
         }
         held.set(0);
       }

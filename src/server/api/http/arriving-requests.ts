@@ -7,7 +7,7 @@ import {
   parseFromDataEvents,
 } from '../../../shared/listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
-import { receiveLater } from '../admission/socket-turns.ts';
+import { receiveLater } from '../admission/socket-queues.ts';
 import { IncompleteHead } from './long-heads.ts';
 
 /** The time at which each postponed request was read from its socket. */
@@ -19,10 +19,10 @@ const arrivals = new WeakMap<IncomingMessage, number>();
 const packets = new WeakMap<Socket, number>();
 
 /**
- * Limits how many HTTP requests begin in one turn of the event loop. A packet can contain ten requests, and thousands
+ * Limits how many HTTP requests begin in one iteration of the event loop. A packet can contain ten requests, and thousands
  * of connections can each send a packet at the same time. Raft's messages must not wait for all of them.
  */
-export function beginInTurns(server: Server): void {
+export function paceRequests(server: Server): void {
   const [handle] = server.listeners('request') as [RequestListener];
   server.off('request', handle);
   server.on('request', (request, response) => {
@@ -37,12 +37,12 @@ export function beginInTurns(server: Server): void {
 }
 
 /**
- * Limits how many packets are parsed in one turn of the event loop. A packet can contain 10,000 chunks of a body, which
+ * Limits how many packets are parsed in one iteration of the event loop. A packet can contain 10,000 chunks of a body, which
  * take 15 ms to parse, and a client can keep sending chunks even after the response. Node alone would parse up to 2 MB
- * of each connection in one turn.
+ * of each connection in one iteration.
  * @param memory counts the packets that wait to be parsed, and long URLs that are still arriving
  */
-export function parseInTurns(server: Server, memory: HeldMemory): void {
+export function paceParsing(server: Server, memory: HeldMemory): void {
   const heads = new WeakMap<Socket, IncompleteHead>();
   server.prependListener('request', (request) => heads.get(request.socket)?.beginRequest(request));
   server.on('connection', (socket: Socket) => {
@@ -50,12 +50,12 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
     heads.set(socket, head);
     const waiting = memory.of(socket);
     let isWaiting = false;
-    let isTurn = false;
+    let isDequeued = false;
     interceptEvents(socket, (emit) => (event, ...values) => {
       if (event !== 'data') return emit(event, ...values);
       const [bytes] = values as [Buffer];
-      if (isTurn || processScheduler.isFree('receive')) {
-        isTurn = false;
+      if (isDequeued || processScheduler.isFree('receive')) {
+        isDequeued = false;
         waiting.set(0);
         head.beginPacket(bytes.length);
         emit(event, ...values);
@@ -74,7 +74,7 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
         if (socket.destroyed) processScheduler.backlog.dropped();
         // A socket that Node has paused must stay paused until the client reads its responses.
         if (isPausedByHttpServer(socket) || socket.destroyed) return;
-        isTurn = true;
+        isDequeued = true;
         socket.resume();
       };
       receiveLater(socket, proceed, bytes.length);

@@ -46,7 +46,7 @@ export class EventStream {
     if (response.writableLength > maxBufferedBytes) await unlessStuck(this.#drained());
   }
 
-  /** Corks the response, so that all events of one turn of the event loop are sent in one write. */
+  /** Corks the response, so that all events of one iteration of the event loop are sent in one write. */
   #gather(): void {
     if (this.#corked) return;
     this.#corked = true;

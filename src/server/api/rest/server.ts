@@ -15,12 +15,12 @@ import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
-import { receiveInTurn } from '../admission/socket-turns.ts';
+import { receiveWhenFree } from '../admission/socket-queues.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Call } from '../call.ts';
 import { consulRoutes, handleMisspelledConsulPath } from '../consul/routes.ts';
 import { dnsRoutes } from '../dns/over-http.ts';
-import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
+import { arrivalOf, paceParsing, paceRequests } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
 import { allowEditors, allowPagesOfMembers } from '../http/cross-origin.ts';
 import { rejectBrokenRequest, rejectConnect, sendFastifyError } from '../http/error-responses.ts';
@@ -119,7 +119,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
   const app = createServer(pipeline);
   const { server } = app;
   servePlainClients(server);
-  parseInTurns(server, pipeline.budget.held);
+  paceParsing(server, pipeline.budget.held);
   if (options.hasFastPath ?? true) addFastPath(server, { table, pipeline, compression });
   pipeline.watch(server);
   hosts.watch(server);
@@ -178,9 +178,9 @@ function createServer({ services: { logger, limits }, budget }: Pipeline): Fasti
     // Requests that arrive while the server closes still get a normal response. Then the connection is closed.
     return503OnClosing: false,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: maxPathParameterCharacters },
-    // The rejection waits for its turn, because thousands of requests can be invalid or time out at once.
+    // The rejection waits in the queue, because thousands of requests can be invalid or time out at once.
     clientErrorHandler: (error, socket) =>
-      receiveInTurn(socket, () => rejectBrokenRequest(error, socket, logger, answers)),
+      receiveWhenFree(socket, () => rejectBrokenRequest(error, socket, logger, answers)),
     frameworkErrors: (error, request, reply) => {
       sendFastifyError(error, request, reply);
     },
@@ -191,7 +191,7 @@ function createServer({ services: { logger, limits }, budget }: Pipeline): Fasti
   // Node keeps one header more than the limit, so that a request with too many headers can be recognized.
   server.maxHeadersCount = maxHeaders + 1;
   refuseLongHeads(server);
-  beginInTurns(server);
+  paceRequests(server);
   answers.watch(server);
   server.on('connect', (_request, socket) => rejectConnect(socket));
   // Node would reject an unknown expectation with an empty response. `refuseOddHeaders` names the header.

@@ -11,7 +11,7 @@
  * gets an empty list, because it would otherwise wait for a timeout before it starts.
  *
  * All streams that want a service share one watch. A change only marks the service's names as due in each stream. The
- * streams then take turns in the lane `watch`, and read the assignment as a listing, so it is encoded once for each
+ * streams then wait in the lane `watch`, and read the assignment as a listing, so it is encoded once for each
  * name, region and zone. A stream sends nothing while its client has not read the previous response.
  *
  * A member that has not caught up with a leader since its start ends each stream at once, unless it answers from its
@@ -214,8 +214,8 @@ class XdsStream {
     try {
       while (this.#isReceiving || this.#hasDue) {
         if (!this.#hasDue && !this.#failure) await this.#woken();
-        // One change wakes thousands of streams. They take turns, so that heartbeats are served in between.
-        await processScheduler.turn('watch', call.client);
+        // One change wakes thousands of streams. They wait in a lane, so that heartbeats are served in between.
+        await processScheduler.waitInLane('watch', call.client);
         if (this.#failure) throw this.#failure.error;
         await this.#sendNext();
       }
@@ -365,7 +365,7 @@ class XdsStream {
   }
 
   async #sendNext(): Promise<void> {
-    // Each type gets its turn, so that a service that keeps changing cannot hold back the later types.
+    // Each type is served once, so that a service that keeps changing cannot hold back the later types.
     const { messages } = this.#shared;
     const listeners = this.#isDue('listener') ? await this.#routes.take() : null;
     if (listeners) {

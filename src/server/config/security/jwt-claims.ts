@@ -1,5 +1,7 @@
 /** This file defines the `claims` of a JWT rule, and finds the mistakes in them (docs/workloads.md). */
 
+import { isObject } from '../../../shared/base/is-object.ts';
+
 type Scalar = string | number | boolean;
 
 /** A list names alternatives. A map describes the fields of a nested claim. */
@@ -16,10 +18,6 @@ export const placeholder = /\{([a-z]+)\}/g;
 export const maxClaimCharacters = 500;
 
 export const placeholdersIn = (text: string): string[] => text.match(placeholder) ?? [];
-
-export function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
 
 /** A placeholder takes only the characters of a service name, so no claim can bring a `*` into a right. */
 export function expressionOf(pattern: string): RegExp {
@@ -43,7 +41,7 @@ export function conditionsOf(
 ): ClaimCondition[] {
   return Object.entries(claims).flatMap(([claim, value]) => {
     const path = [...parent, claim];
-    if (isMap(value) && Object.keys(value).length > 0) return conditionsOf(value, path);
+    if (isObject(value) && Object.keys(value).length > 0) return conditionsOf(value, path);
     return { path, alternatives: Array.isArray(value) ? value : [value] };
   });
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { isObject } from '../../../shared/base/is-object.ts';
 import { isLoopback } from '../../../shared/base/loopback.ts';
 import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { environmentProblem, isEnvironmentPattern, longName } from '../../../shared/replicated/environment-names.ts';
@@ -9,15 +10,7 @@ import {
   namePattern,
   sourcePattern,
 } from '../../../shared/replicated/validation/token-request.ts';
-import {
-  type ClaimPattern,
-  conditionsOf,
-  isMap,
-  literalOf,
-  placeholder,
-  placeholdersIn,
-  problemOf,
-} from './jwt-claims.ts';
+import { type ClaimPattern, conditionsOf, literalOf, placeholder, placeholdersIn, problemOf } from './jwt-claims.ts';
 import { describeMistake } from './jwt-rule-messages.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
@@ -187,7 +180,7 @@ const issuer = fields.superRefine((rule, context) => {
 
 /** A rule for people needs no audience of its own if only the web UI uses it. */
 function withAudience(rule: unknown): unknown {
-  return isMap(rule) && typeof rule['client-id'] === 'string' ? { audience: rule['client-id'], ...rule } : rule;
+  return isObject(rule) && typeof rule['client-id'] === 'string' ? { audience: rule['client-id'], ...rule } : rule;
 }
 
 const issuers = z.array(z.preprocess(withAudience, issuer));

@@ -16,14 +16,14 @@ subscribe('net.server.socket', () => {
   });
 });
 
-/** Returns how many connections this process has accepted. While the number grows in each turn, further connections may wait. */
+/** Returns how many connections this process has accepted. While the number grows in each iteration, further connections may wait. */
 export function acceptedConnections(): number {
   return accepted;
 }
 
 /**
- * Runs `work` after the waiting connections have been accepted. Node accepts only one connection in each turn of the
- * event loop, and long work makes the turns longer. Without this wait, one host with 100 new connections a second could
+ * Runs `work` after the waiting connections have been accepted. Node accepts only one connection in each iteration of the
+ * event loop, and long work makes the iterations longer. Without this wait, one host with 100 new connections a second could
  * lock out all other clients.
  */
 export function afterConnections(work: () => void, untilMs = performance.now() + acceptingMs): void {

@@ -32,14 +32,14 @@ export class FairQueue<T> {
     else this.#byClient.set(client, { items: [item], next: 0 });
   }
 
-  /** @param keepsTurn if true, the same client is served again by the next call */
-  shift(keepsTurn = false): T | undefined {
+  /** @param staysWithClient if true, the same client is served again by the next call */
+  shift(staysWithClient = false): T | undefined {
     for (const [client, line] of this.#byClient) {
       const item = line.items[line.next];
       line.items[line.next++] = undefined;
       const isEmpty = line.next === line.items.length;
       if (isEmpty) this.#byClient.delete(client);
-      else if (!keepsTurn && this.#byClient.size > 1) {
+      else if (!staysWithClient && this.#byClient.size > 1) {
         // A map keeps the order of insertion, so this client is now behind all others.
         this.#byClient.delete(client);
         this.#byClient.set(client, line);

@@ -27,8 +27,8 @@ const lanes = [
 
 export type Lane = (typeof lanes)[number];
 
-/** Time for all lanes together in one turn of the event loop. */
-const turnMs = 10;
+/** Time for all lanes together in one iteration of the event loop. */
+const iterationMs = 10;
 
 /** The client on whose behalf the scheduler runs a piece of work. */
 export interface Requester {
@@ -44,9 +44,9 @@ export interface Requester {
 interface Queue {
   readonly waiting: FairQueue<() => void>;
   size: number;
-  /** How many of the items that were queued when this turn of the event loop began have not run yet. */
+  /** How many of the items that were queued when this iteration of the event loop began have not run yet. */
   due: number;
-  /** The time that this lane has used in the current turn of the event loop. */
+  /** The time that this lane has used in the current iteration of the event loop. */
   usedMs: number;
 }
 
@@ -55,9 +55,9 @@ const resolved = Promise.resolve();
 const laneOfLongWork = (client: string | undefined): Lane => (client === undefined ? 'member' : 'long');
 
 /**
- * Limits the work in each turn of the event loop, so that many clients cannot delay Raft. Work is queued in lanes, one
+ * Limits the work in each iteration of the event loop, so that many clients cannot delay Raft. Work is queued in lanes, one
  * for each kind of work. The lane that has used the least time runs next, and the clients in a lane are served
- * round-robin. Long work gets the time that the other lanes leave, but each lane runs at least one piece in a turn.
+ * round-robin. Long work gets the time that the other lanes leave, but each lane runs at least one piece in an iteration.
  */
 export class Scheduler {
   /** Tracks all queued work that may be a heartbeat, so that leases age slowly while such work waits. */
@@ -66,11 +66,11 @@ export class Scheduler {
   readonly #queues = Object.fromEntries(
     lanes.map((lane) => [lane, { waiting: new FairQueue(), size: 0, due: 0, usedMs: 0 }]),
   ) as Record<Lane, Queue>;
-  /** The pieces of work in all lanes. Most turns of a calm member have none, and need not look at each lane. */
+  /** The pieces of work in all lanes. Most iterations of a calm member have none, and need not look at each lane. */
   #queued = 0;
-  /** The lanes that may still run a piece of work in this turn of the event loop. */
+  /** The lanes that may still run a piece of work in this iteration of the event loop. */
   #round: Queue[] = [];
-  /** When the time budget of this turn of the event loop ends; `null` before the turn's first work. */
+  /** When the time budget of this iteration of the event loop ends; `null` before the iteration's first work. */
   #untilMs: number | null = null;
   #end: Promise<void> | null = null;
 
@@ -79,12 +79,12 @@ export class Scheduler {
   }
 
   /**
-   * Returns whether this turn of the event loop has time left. The first call in a turn starts the turn's time budget.
+   * Returns whether this iteration of the event loop has time left. The first call in an iteration starts the iteration's time budget.
    */
   hasTime(): boolean {
     if (this.#untilMs !== null) return this.#clock.monotonicMs() < this.#untilMs;
-    this.#untilMs = this.#clock.monotonicMs() + turnMs;
-    this.#clock.after(0, () => afterConnections(this.#nextTurn));
+    this.#untilMs = this.#clock.monotonicMs() + iterationMs;
+    this.#clock.after(0, () => afterConnections(this.#nextIteration));
     return true;
   }
 
@@ -98,7 +98,7 @@ export class Scheduler {
   }
 
   /**
-   * Runs the work now if the lane is free, and otherwise in a later turn of the event loop.
+   * Runs the work now if the lane is free, and otherwise in a later iteration of the event loop.
    * @param bytes the size of the data that the work has to process
    */
   run(lane: Lane, client: string, work: () => void, bytes = 0): void {
@@ -120,25 +120,30 @@ export class Scheduler {
   }
 
   /**
-   * Resolves when the lane serves this client in a later turn of the event loop. Await it after a shared wait, because
-   * thousands of callers could otherwise continue in the same turn.
+   * Resolves when the lane serves this client in a later iteration of the event loop. Await it after a shared wait, because
+   * thousands of callers could otherwise continue in the same iteration.
    */
-  turn(lane: Lane, client = ''): Promise<void> {
+  waitInLane(lane: Lane, client = ''): Promise<void> {
     return new Promise((resolve) => this.later(lane, client, resolve));
   }
 
+  /** @deprecated Call `waitInLane`. */
+  turn(lane: Lane, client = ''): Promise<void> {
+    return this.waitInLane(lane, client);
+  }
+
   /**
-   * Resolves in a later turn of the event loop, when the next slice of long work may run.
+   * Resolves in a later iteration of the event loop, when the next slice of long work may run.
    * @throws Error that `requester.check` throws
    */
   async next({ client, check }: Requester = {}): Promise<void> {
-    await this.turn(laneOfLongWork(client), client);
+    await this.waitInLane(laneOfLongWork(client), client);
     check?.();
   }
 
   /**
-   * Works like `next`, but resolves in this turn of the event loop if the lane is free. It suits work of many short steps,
-   * each of which costs less than a turn.
+   * Works like `next`, but resolves in this iteration of the event loop if the lane is free. It suits work of many short steps,
+   * each of which costs less than an iteration.
    */
   async whenFree(requester: Requester = {}): Promise<void> {
     if (this.isFree(laneOfLongWork(requester.client))) requester.check?.();
@@ -167,7 +172,7 @@ export class Scheduler {
     this.#clock.after(delayMs, () => void this.inSlices(work));
   }
 
-  /** Resolves at the end of this turn of the event loop. All callers in one turn share the same promise. */
+  /** Resolves at the end of this iteration of the event loop. All callers in one iteration share the same promise. */
   end(): Promise<void> {
     this.#end ??= new Promise((resolve) => {
       this.#clock.after(0, () => {
@@ -178,14 +183,14 @@ export class Scheduler {
     return this.#end;
   }
 
-  readonly #nextTurn = (): void => {
+  readonly #nextIteration = (): void => {
     this.#untilMs = null;
     if (this.#queued === 0) return;
     this.#round = Object.values(this.#queues).filter(({ size }) => size > 0);
     for (const queue of this.#round) {
       queue.due = queue.size;
-      // Long work runs last, because one of its pieces can use up the turn.
-      queue.usedMs = queue === this.#queues.long || queue === this.#queues.member ? turnMs : 0;
+      // Long work runs last, because one of its pieces can use up the iteration.
+      queue.usedMs = queue === this.#queues.long || queue === this.#queues.member ? iterationMs : 0;
     }
     this.hasTime();
     this.#proceed();

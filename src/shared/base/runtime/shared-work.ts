@@ -8,7 +8,7 @@ export class SharedWork<T> {
   #current: Promise<unknown> = Promise.resolve();
   #next: Promise<T> | null = null;
 
-  /** @param pause resolves at the end of this turn of the event loop, so that all calls of one turn share a run */
+  /** @param pause resolves at the end of this iteration of the event loop, so that all calls of one iteration share a run */
   constructor(work: () => Promise<T>, pause: () => Promise<void>) {
     this.#work = work;
     this.#pause = pause;

@@ -12,7 +12,7 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
   after(delayMs, callback) {
     if (delayMs <= 0) {
-      // An immediate runs after the poll phase, so all input of this turn of the event loop is read first.
+      // An immediate runs after the poll phase, so all input of this iteration of the event loop is read first.
       const immediate = setImmediate(callback);
       return () => clearImmediate(immediate);
     }

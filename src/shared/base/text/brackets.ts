@@ -1,3 +1,13 @@
+/** Returns a host without the brackets that an IPv6 address has in a URL. */
+export function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*)\]$/, '$1');
+}
+
+/** Returns the host of `HOST:PORT`, without brackets. */
+export function withoutPort(address: string): string {
+  return withoutBrackets(address.replace(/:\d+$/, ''));
+}
+
 /**
  * Returns a clause for the error about a URL or a `HOST:PORT` whose brackets are wrong, or else an empty text. The clause quotes
  * nothing, because an address can contain a password.

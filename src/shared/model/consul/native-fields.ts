@@ -1,6 +1,7 @@
 /** Derives the version, the interfaces and the metadata that Manifest's own APIs show for a service of Consul. */
 
 import semver from 'semver';
+import { withoutBrackets } from '../../base/text/brackets.ts';
 import type { ShownService } from '../../replicated/consul/compat.ts';
 import { environmentIn } from '../../replicated/consul/meta.ts';
 import { endpointText } from '../../replicated/endpoints.ts';
@@ -46,7 +47,7 @@ export function interfacesOf(
   checks: readonly OwnCheck[],
 ): { readonly interfaces: Readonly<Record<string, string>>; readonly mainType: string } {
   const { address, port, meta } = service;
-  const at = (to: number) => endpointText({ host: address.replace(/^\[(.*)\]$/, '$1'), port: to });
+  const at = (to: number) => endpointText({ host: withoutBrackets(address), port: to });
   const checkOf = (type: string) => checks.find((check) => check.type === type);
   const isSecure = meta.secure === undefined ? /^https:/i.test(checkOf('http')?.target ?? '') : meta.secure === 'true';
   const isRest = checkOf('http') || meta.secure !== undefined;

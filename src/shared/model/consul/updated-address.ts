@@ -1,5 +1,6 @@
 /** Makes the addresses and ports of a service of Consul follow the interfaces of its instance (see `updated-service.ts`). */
 
+import { withoutBrackets } from '../../base/text/brackets.ts';
 import { type ConsulService, isCheckOfNode } from '../../replicated/consul/compat.ts';
 import { noAddressKey } from '../../replicated/consul/meta.ts';
 import { type Endpoint, endpointOf, endpointsOf, mainInterfaceKey } from '../../replicated/endpoints.ts';
@@ -44,7 +45,7 @@ function withoutPort(address = ''): Endpoint | undefined {
 }
 
 function isSameHost(address: string, host: string): boolean {
-  return address.toLowerCase().replace(/^\[(.*)\]$/, '$1') === host;
+  return withoutBrackets(address.toLowerCase()) === host;
 }
 
 function ipVersionOf(host: string): '4' | '6' | undefined {

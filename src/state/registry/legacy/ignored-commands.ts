@@ -1,5 +1,5 @@
 import type { Command } from '../../../shared/replicated/machine.ts';
-import { rowOf } from '../command-table.ts';
+import { codecOf } from '../command-table.ts';
 import { levelOf } from '../levels.ts';
 
 /**
@@ -29,7 +29,7 @@ export function isIgnoredAt(featureLevel: number, command: Command): boolean {
     case 'set-node-maintenance':
     case 'expect':
     case 'align-rosters':
-      return featureLevel < rowOf(command.type).level;
+      return featureLevel < codecOf(command.type).level;
     default:
       return false;
   }

@@ -51,7 +51,7 @@ export const maxCopiesPerEntry = 1_000;
 /** The command has changed only a part of the copies, and its sender must repeat it. */
 const unfinished: SourceResult = { type: 'done' };
 
-interface Row {
+interface SourceState {
   source: StoredSource;
   readonly instances: SourceInstances;
 }
@@ -62,41 +62,43 @@ interface Row {
  */
 export class SourceTable {
   readonly #host: SourceHost;
-  readonly #rows = new Map<string, Row>();
+  readonly #states = new Map<string, SourceState>();
 
   constructor(host: Omit<SourceHost, 'displaceCopy'>) {
     this.#host = { ...host, displaceCopy: (name, id) => this.displaceCopy(name, id) };
   }
 
   get size(): number {
-    return this.#rows.size;
+    return this.#states.size;
   }
 
   /** Returns the sources with the oldest first. Later entries do not change the list. */
   stored(): StoredSource[] {
-    return Array.from(this.#rows.values(), ({ source }) => source);
+    return Array.from(this.#states.values(), ({ source }) => source);
   }
 
   /** Returns the records of all sources, sorted by name. */
   records(): SourceRecord[] {
-    return Array.from(this.#rows.values(), (row) => this.#recordOf(row)).sort((a, b) => (a.name < b.name ? -1 : 1));
+    return Array.from(this.#states.values(), (state) => this.#recordOf(state)).sort((a, b) =>
+      a.name < b.name ? -1 : 1,
+    );
   }
 
   record(name: string): SourceRecord | undefined {
-    const row = this.#rows.get(name);
-    return row && this.#recordOf(row);
+    const state = this.#states.get(name);
+    return state && this.#recordOf(state);
   }
 
   /** Whether a change with this lease id would be accepted. */
   isHeldWith(name: string, leaseId: number): boolean {
-    return this.#rows.get(name)?.source.holder?.leaseId === leaseId;
+    return this.#states.get(name)?.source.holder?.leaseId === leaseId;
   }
 
   /** Returns the items for an `expire` command at this time on the lease clock. */
   dueAt(leaseMs: number): ExpiryItem[] {
-    return [...this.#rows.values()].flatMap((row) => {
-      const { source } = row;
-      const to = dueExpiry(source, leaseMs) ?? (this.#isPartlyDistrusted(row) ? 'unhealthy' : null);
+    return [...this.#states.values()].flatMap((state) => {
+      const { source } = state;
+      const to = dueExpiry(source, leaseMs) ?? (this.#isPartlyDistrusted(state) ? 'unhealthy' : null);
       return to ? { leaseId: source.expiryId, heartbeatIndex: source.deadlinesIndex, to } : [];
     });
   }
@@ -106,7 +108,7 @@ export class SourceTable {
     if (command.type === 'set-maintenance') return this.#refusalForCopy(command);
     if (command.type !== 'register' && command.type !== 'deregister') return null;
     const { name, id } = command.type === 'register' ? command.registration : command;
-    const listed = this.#rows.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
+    const listed = this.#states.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
     const owner = yieldsToCommand(listed, command, this.#host.counters.has) ? undefined : listed?.source;
     const source = owner ?? (command.type === 'register' ? command.registration.source : undefined);
     if (source !== undefined) return { type: 'refused', code: 'owned_by_source', details: { source } };
@@ -132,10 +134,10 @@ export class SourceTable {
    * compares all instances again and finds out that this one is missing.
    */
   displace(instance: Instance, reason: string): void {
-    const row = this.#rows.get(instance.registration.source ?? '');
-    if (!row) return;
-    row.source = { ...row.source, holder: null };
-    row.instances.drop(instance, 'deregistered', undefined, reason);
+    const state = this.#states.get(instance.registration.source ?? '');
+    if (!state) return;
+    state.source = { ...state.source, holder: null };
+    state.instances.drop(instance, 'deregistered', undefined, reason);
   }
 
   *execute(command: SourceCommand): Sliced<SourceResult> {
@@ -146,12 +148,14 @@ export class SourceTable {
 
   /** Applies the items of an `expire` command that name a source whose deadlines have not moved since. */
   *expiring(items: readonly ExpiryItem[]): Sliced<void> {
-    for (const row of this.#rows.values()) {
-      const { name, expiryId, deadlinesIndex } = row.source;
+    for (const state of this.#states.values()) {
+      const { name, expiryId, deadlinesIndex } = state.source;
       const item = items.find(({ leaseId }) => leaseId === expiryId);
       if (item?.heartbeatIndex !== deadlinesIndex) continue;
       const reason = writeReason({ kind: 'source-not-renewed', source: name });
-      yield* item.to === 'removed' ? this.#removing(row, 'expired', undefined, reason) : this.#distrusting(row, reason);
+      yield* item.to === 'removed'
+        ? this.#removing(state, 'expired', undefined, reason)
+        : this.#distrusting(state, reason);
     }
   }
 
@@ -162,33 +166,33 @@ export class SourceTable {
    */
   *restarting(reason: string | undefined, presumes: boolean): Sliced<void> {
     const { entryIndex: deadlinesIndex, leaseMs: trustedAtMs } = this.#host.counters;
-    for (const row of this.#rows.values()) {
-      if (presumes && row.source.trustedAtMs !== null) {
-        row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs, isStale: true };
+    for (const state of this.#states.values()) {
+      if (presumes && state.source.trustedAtMs !== null) {
+        state.source = { ...state.source, deadlinesIndex, holder: null, trustedAtMs, isStale: true };
         const isUp = ({ status }: InstanceHeader): boolean => status === 'up';
-        const presume = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason, true);
-        yield* sweeping(row, yield* row.instances.ordering(), isUp, presume, Number.POSITIVE_INFINITY);
-      } else yield* this.#distrusting(row, reason, Number.POSITIVE_INFINITY);
+        const presume = (instance: InstanceHeader): void => state.instances.makeUnknown(instance, reason, true);
+        yield* sweeping(state, yield* state.instances.ordering(), isUp, presume, Number.POSITIVE_INFINITY);
+      } else yield* this.#distrusting(state, reason, Number.POSITIVE_INFINITY);
     }
   }
 
   /** Fills an empty table from a snapshot. `restoreInstance` must follow for each instance of a source. */
   restore(sources: readonly StoredSource[]): void {
     for (const source of sources) {
-      if (this.#rows.has(source.name)) throw new Error('The snapshot is damaged: a source is a duplicate.');
-      this.#rows.set(source.name, { source, instances: this.#noInstances(source) });
+      if (this.#states.has(source.name)) throw new Error('The snapshot is damaged: a source is a duplicate.');
+      this.#states.set(source.name, { source, instances: this.#noInstances(source) });
     }
   }
 
   /** Lists the instance of a source in the catalog in which it belongs. */
   restoreInstance(instance: InstanceHeader): void {
     const { name, id, source = '', datacenter, distance } = instance.registration;
-    const row = this.#rows.get(source);
-    if (!row) throw new Error(`The snapshot is damaged: the source of '${name}/${id}' is missing.`);
-    const isRemote = row.source.distance !== undefined;
+    const state = this.#states.get(source);
+    if (!state) throw new Error(`The snapshot is damaged: the source of '${name}/${id}' is missing.`);
+    const isRemote = state.source.distance !== undefined;
     if (isRemote !== (distance !== undefined) || datacenter !== (isRemote ? source : undefined))
       throw new Error(`The snapshot is damaged: '${name}/${id}' has another region than its source.`);
-    row.instances.include(instance);
+    state.instances.include(instance);
   }
 
   #noInstances({ name, distance }: StoredSource): SourceInstances {
@@ -199,34 +203,41 @@ export class SourceTable {
 
   *#opening(command: OpenSourceCommand): Sliced<SourceResult> {
     const { name, distance } = command;
-    const before = this.#rows.get(name);
-    if (!before && this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
+    const before = this.#states.get(name);
+    if (!before && this.#states.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
     const obstacle = before && (yield* this.#preparingTakeover(before, command));
     if (obstacle) return obstacle;
-    const { row, leaseId } = this.#storeOpened(command, before);
+    const { state, leaseId } = this.#storeOpened(command, before);
     if (distance !== undefined) {
       const needsMove = ({ registration }: InstanceHeader): boolean => registration.distance !== distance;
-      if (!(yield* sweeping(row, row.instances.all(), needsMove, (copy) => row.instances.move(copy, distance))))
+      if (!(yield* sweeping(state, state.instances.all(), needsMove, (copy) => state.instances.move(copy, distance))))
         return unfinished;
     }
-    return { type: 'source-opened', leaseId, source: this.#recordOf(row) };
+    return { type: 'source-opened', leaseId, source: this.#recordOf(state) };
   }
 
   /** @returns the result of the command if its sender cannot take over the existing source now, and otherwise `null` */
-  *#preparingTakeover(row: Row, command: OpenSourceCommand): Sliced<SourceResult | null> {
-    const isOther = hasOtherOrigin(row.source, command);
-    if ((isOther || changesRemote(row.source, command)) && row.instances.size > 0)
-      return { type: 'source-refused', cause: isOther ? 'other-origin' : 'other-remote', source: this.#recordOf(row) };
-    const rival = activeHolder(row.source, this.#host.counters.leaseMs);
-    if (rival && rival.id !== command.holderId) return { type: 'source-opened', source: this.#recordOf(row) };
-    if (!this.#isPartlyDistrusted(row)) return null;
+  *#preparingTakeover(state: SourceState, command: OpenSourceCommand): Sliced<SourceResult | null> {
+    const isOther = hasOtherOrigin(state.source, command);
+    if ((isOther || changesRemote(state.source, command)) && state.instances.size > 0)
+      return {
+        type: 'source-refused',
+        cause: isOther ? 'other-origin' : 'other-remote',
+        source: this.#recordOf(state),
+      };
+    const rival = activeHolder(state.source, this.#host.counters.leaseMs);
+    if (rival && rival.id !== command.holderId) return { type: 'source-opened', source: this.#recordOf(state) };
+    if (!this.#isPartlyDistrusted(state)) return null;
     // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
     const reason = writeReason({ kind: 'source-not-renewed', source: command.name });
-    return (yield* this.#distrusting(row, reason)) ? null : unfinished;
+    return (yield* this.#distrusting(state, reason)) ? null : unfinished;
   }
 
   /** Stores the source with its new holder, and returns the lease id of that holder. */
-  #storeOpened(command: OpenSourceCommand, before: Row | undefined): { readonly row: Row; readonly leaseId: number } {
+  #storeOpened(
+    command: OpenSourceCommand,
+    before: SourceState | undefined,
+  ): { readonly state: SourceState; readonly leaseId: number } {
     const { name, kind, origin, holder, holderId, times, distance } = command;
     const { counters } = this.#host;
     const { leaseMs, entryIndex } = counters;
@@ -246,53 +257,53 @@ export class SourceTable {
       isStale: before?.source.isStale ?? false,
       ...(distance !== undefined && { distance }),
     };
-    const row = {
+    const state = {
       // The position of one origin means nothing in another.
       source: before && !hasOtherOrigin(before.source, command) ? withProgress(source, before.source) : source,
       instances: before && !changesRemote(before.source, command) ? before.instances : this.#noInstances(source),
     };
-    this.#rows.set(name, row);
-    return { row, leaseId };
+    this.#states.set(name, state);
+    return { state, leaseId };
   }
 
   *#changing(command: ChangeSourceCommand): Sliced<SourceResult> {
-    const row = this.#rows.get(command.name);
-    const holder = row?.source.holder;
-    if (!row || holder?.leaseId !== command.leaseId) return { type: 'source-refused', cause: 'lease-ended' };
+    const state = this.#states.get(command.name);
+    const holder = state?.source.holder;
+    if (!state || holder?.leaseId !== command.leaseId) return { type: 'source-refused', cause: 'lease-ended' };
     const refused: RefusedItem[] = [];
     const revisionBefore = this.#host.counters.revision;
     // The puts come first, so that a service whose instances are replaced is never empty.
     for (const put of command.puts) {
-      const item = row.instances.put(put, command, row.source.distance);
+      const item = state.instances.put(put, command, state.source.distance);
       if (item) refused.push(item);
       yield;
     }
     const refusedPuts = refused.length;
     for (const key of command.removals) {
-      const item = row.instances.remove(key, command);
+      const item = state.instances.remove(key, command);
       if (item) refused.push(item);
       yield;
     }
     for (const key of command.doubts ?? []) {
-      const item = row.instances.doubt(key, command);
+      const item = state.instances.doubt(key, command);
       if (item) refused.push(item);
       yield;
     }
-    if (command.inSync && row.instances.hasPresumed) yield* this.#endingPresumptions(row);
+    if (command.inSync && state.instances.hasPresumed) yield* this.#endingPresumptions(state);
     const { leaseMs, wallMs, entryIndex, revision } = this.#host.counters;
     // A holder that may not remove an instance would keep it `up` for ever, so it loses the source, which then ages.
     if (refused.length > refusedPuts) {
-      row.source = { ...row.source, holder: null };
+      state.source = { ...state.source, holder: null };
       return { type: 'source-changed', revision, refused };
     }
     const synced = { deadlinesIndex: entryIndex, syncedAtMs: leaseMs, syncedWallMs: wallMs, trustedAtMs: leaseMs };
     // A first copy of a region can take longer than `unknown_after`, and must not start again while it makes progress.
-    const { distance, isStale, syncedWallMs } = row.source;
+    const { distance, isStale, syncedWallMs } = state.source;
     const isCatchingUp = distance !== undefined && (isStale || syncedWallMs === null) && revision > revisionBefore;
-    const { position = row.source.position } = command;
-    const { omitted } = command.inSync ? command : row.source;
-    row.source = {
-      ...withProgress(row.source, { position, omitted }),
+    const { position = state.source.position } = command;
+    const { omitted } = command.inSync ? command : state.source;
+    state.source = {
+      ...withProgress(state.source, { position, omitted }),
       holder: command.close ? null : { ...holder, renewedAtMs: leaseMs },
       ...(isCatchingUp && { deadlinesIndex: entryIndex, trustedAtMs: leaseMs }),
       ...(command.inSync && { ...synced, isStale: false }),
@@ -301,25 +312,25 @@ export class SourceTable {
   }
 
   /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
-  *#endingPresumptions(row: Row): Sliced<void> {
-    const reason = writeReason({ kind: 'source-silent-since-restart', source: row.source.name });
+  *#endingPresumptions(state: SourceState): Sliced<void> {
+    const reason = writeReason({ kind: 'source-silent-since-restart', source: state.source.name });
     const isPresumed = ({ presumed }: InstanceHeader): boolean => presumed !== undefined;
-    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
-    yield* sweeping(row, yield* row.instances.ordering(), isPresumed, doubt);
+    const doubt = (instance: InstanceHeader): void => state.instances.makeUnknown(instance, reason);
+    yield* sweeping(state, yield* state.instances.ordering(), isPresumed, doubt);
   }
 
   *#deleting(command: DeleteSourceCommand): Sliced<SourceResult> {
     const { name, actor } = command;
-    const row = this.#rows.get(name);
-    if (!row) return { type: 'source-refused', cause: 'missing' };
-    if (activeHolder(row.source, this.#host.counters.leaseMs))
-      return { type: 'source-refused', cause: 'held', source: this.#recordOf(row) };
+    const state = this.#states.get(name);
+    if (!state) return { type: 'source-refused', cause: 'missing' };
+    if (activeHolder(state.source, this.#host.counters.leaseMs))
+      return { type: 'source-refused', cause: 'held', source: this.#recordOf(state) };
     const outside = yield* this.#findingOutside(command);
     if (outside) return outside;
-    const removed = row.source.sizeAtDeletion ?? row.instances.size;
-    row.source = { ...row.source, sizeAtDeletion: removed };
+    const removed = state.source.sizeAtDeletion ?? state.instances.size;
+    state.source = { ...state.source, sizeAtDeletion: removed };
     const reason = writeReason({ kind: 'source-deleted', source: name });
-    const isGone = yield* this.#removing(row, 'deregistered', actor, reason);
+    const isGone = yield* this.#removing(state, 'deregistered', actor, reason);
     return isGone ? { type: 'source-deleted', removed } : unfinished;
   }
 
@@ -327,7 +338,7 @@ export class SourceTable {
   *#findingOutside({ name, environments }: OpenSourceCommand | DeleteSourceCommand): Sliced<SourceResult | null> {
     if (!environments) return null;
     let count = 0;
-    for (const { registration } of this.#rows.get(name)?.instances.all() ?? []) {
+    for (const { registration } of this.#states.get(name)?.instances.all() ?? []) {
       const crossing = crossingOf(environments, registration);
       const instance = { name: registration.name, id: registration.id };
       if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
@@ -340,30 +351,35 @@ export class SourceTable {
    * Ends the holder's lease, so that it must compare all instances again, and makes the instances `unknown`.
    * @returns whether it has reached all instances
    */
-  *#distrusting(row: Row, reason: string | undefined, limit?: number): Sliced<boolean> {
+  *#distrusting(state: SourceState, reason: string | undefined, limit?: number): Sliced<boolean> {
     const deadlinesIndex = this.#host.counters.entryIndex;
-    row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
-    const doubt = (instance: InstanceHeader): void => row.instances.makeUnknown(instance, reason);
-    return yield* sweeping(row, yield* row.instances.ordering(), isTakenAsUp, doubt, limit);
+    state.source = { ...state.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
+    const doubt = (instance: InstanceHeader): void => state.instances.makeUnknown(instance, reason);
+    return yield* sweeping(state, yield* state.instances.ordering(), isTakenAsUp, doubt, limit);
   }
 
   /** Whether the copies of a source have begun to become `unknown`, and some of them are still `up` or presumed. */
-  #isPartlyDistrusted({ source: { name, trustedAtMs }, instances }: Row): boolean {
+  #isPartlyDistrusted({ source: { name, trustedAtMs }, instances }: SourceState): boolean {
     return trustedAtMs === null && (instances.hasPresumed || (this.#host.copies.of(name)?.counts().up ?? 0) > 0);
   }
 
   /** @returns whether the source is gone */
-  *#removing(row: Row, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): Sliced<boolean> {
+  *#removing(
+    state: SourceState,
+    type: 'deregistered' | 'expired',
+    actor: string | undefined,
+    reason: string,
+  ): Sliced<boolean> {
     // A holder that returns after a part was removed must compare all instances again.
-    row.source = { ...row.source, deadlinesIndex: this.#host.counters.entryIndex, holder: null };
-    const drop = (instance: InstanceHeader): void => row.instances.drop(instance, type, actor, reason);
-    if (!(yield* sweeping(row, row.instances.all(), () => true, drop))) return false;
-    this.#rows.delete(row.source.name);
-    this.#host.copies.delete(row.source.name);
+    state.source = { ...state.source, deadlinesIndex: this.#host.counters.entryIndex, holder: null };
+    const drop = (instance: InstanceHeader): void => state.instances.drop(instance, type, actor, reason);
+    if (!(yield* sweeping(state, state.instances.all(), () => true, drop))) return false;
+    this.#states.delete(state.source.name);
+    this.#host.copies.delete(state.source.name);
     return true;
   }
 
-  #recordOf({ source, instances }: Row): SourceRecord {
+  #recordOf({ source, instances }: SourceState): SourceRecord {
     return recordOfSource(source, instances.size, this.#host.counters.leaseMs);
   }
 }
@@ -382,7 +398,7 @@ function changesRemote(source: StoredSource, { distance }: OpenSourceCommand): b
  * @returns `false` if more than `limit` instances needed the change, so that some of them are left
  */
 function* sweeping(
-  { source }: Row,
+  { source }: SourceState,
   instances: Iterable<InstanceHeader>,
   needsChange: (instance: InstanceHeader) => boolean,
   change: (instance: InstanceHeader) => void,

@@ -13,7 +13,7 @@ import './audit.css';
 /** The page does not poll, because each read of the audit is itself an admin operation that the audit records. */
 const Audit: PageComponent = ({ query: { before } }) => {
   const [shown, show] = useState<{ readonly page?: AuditPage; readonly error?: string } | null>(null);
-  const [turn, setTurn] = useState(0);
+  const [reloads, setReloads] = useState(0);
   useEffect(() => {
     let isWanted = true;
     const query = new URLSearchParams(before === undefined ? {} : { before });
@@ -26,7 +26,7 @@ const Audit: PageComponent = ({ query: { before } }) => {
     return () => {
       isWanted = false;
     };
-  }, [before, turn]);
+  }, [before, reloads]);
   if (!shown) return <Loading />;
   const { page, error } = shown;
   return (
@@ -44,7 +44,7 @@ const Audit: PageComponent = ({ query: { before } }) => {
         </>
       )}
       <p class="buttons">
-        <button type="button" class="action" onClick={() => setTurn(turn + 1)}>
+        <button type="button" class="action" onClick={() => setReloads(reloads + 1)}>
           Refresh
         </button>
         {before !== undefined && (

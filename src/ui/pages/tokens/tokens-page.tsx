@@ -27,7 +27,7 @@ interface Shown {
 /** Polls the tokens and their changes. @returns the data, and a function that reads it again at once */
 function useTokens(): readonly [Shown, () => void] {
   const [shown, show] = useState<Shown>({});
-  const [turn, setTurn] = useState(0);
+  const [reloads, setReloads] = useState(0);
   useEffect(() => {
     let isWanted = true;
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -54,8 +54,8 @@ function useTokens(): readonly [Shown, () => void] {
       isWanted = false;
       clearTimeout(timer);
     };
-  }, [turn]);
-  return [shown, () => setTurn((before) => before + 1)];
+  }, [reloads]);
+  return [shown, () => setReloads((before) => before + 1)];
 }
 
 export default function Tokens() {

@@ -82,7 +82,7 @@ function useFilledRows(keys: readonly string[]): ReadonlySet<string> {
   const [filled, fill] = useState<ReadonlySet<string>>(new Set());
   useLayoutEffect(() => {
     const kept = keys.filter((key) => filled.has(key));
-    // Forget rows that have left the window at once. A row that comes back needs new cells, so it must wait its turn
+    // Forget rows that have left the window at once. A row that comes back needs new cells, so it must wait in the queue
     // again.
     if (kept.length < filled.size) return fill(new Set(kept));
     if (kept.length === keys.length) return;

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { GrpcTransport } from '../../../../src/consensus/transport/grpc/grpc-transport.ts';
-import { lanePath, peerService, toBuffer } from '../../../../src/consensus/transport/grpc/peer-service.ts';
+import { channelPath, peerService, toBuffer } from '../../../../src/consensus/transport/grpc/peer-service.ts';
 import { probe } from '../../../../src/consensus/transport/grpc/probe.ts';
 import { decodeBatch, encodeBatch } from '../../../../src/consensus/transport/peer-codec.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../../../src/consensus/transport/transport.ts';
@@ -157,10 +157,10 @@ describe('a peer that is stopped while its connections stay open', () => {
     await eventually('the loss', () => a.heard.unreachablePeers.includes('b'));
     expect(a.transport.queuedBytes('b')).toBe(0);
 
-    // Two lanes, each with one attempt under way and one that is just being closed.
+    // Two channels, each with one attempt under way and one that is just being closed.
     const openConnections: number[] = [];
     const acceptedBefore = proxy.accepted;
-    await eventually('three attempts of each lane', () => {
+    await eventually('three attempts of each channel', () => {
       openConnections.push(proxy.open);
       return proxy.accepted >= acceptedBefore + 6;
     });
@@ -186,13 +186,13 @@ describe('a peer that is stopped while its connections stay open', () => {
 });
 
 describe('a peer whose address accepts connections and never answers', () => {
-  it('costs two connections at a time, one for each lane, and delays nobody else', async () => {
+  it('costs two connections at a time, one for each channel, and delays nobody else', async () => {
     const silent = await TcpServer.listen((socket) => socket.resume(), world.portOf('b'));
     cleanups.push(() => silent.close());
     const c = await members.start('c');
     const a = await members.start('a');
     await connected(a, 'c', c);
-    await eventually('a third attempt of each lane', () => silent.accepted >= 6);
+    await eventually('a third attempt of each channel', () => silent.accepted >= 6);
     expect(silent.open).toBeLessThanOrEqual(4);
     expect(a.transport.queuedBytes('b')).toBe(0);
     await a.transport.close();
@@ -219,7 +219,7 @@ it('a peer that comes back after a while is reached within moments of its listen
   const [a, b] = [untouched.grpcTransport('a'), untouched.grpcTransport('b')];
   cleanups.push(() => Promise.all([a.close(), b.close()]));
   await a.start(identityOf('a'), heard.a);
-  // Enough on both lanes for the pauses to have become as long as they get.
+  // Enough on both channels for the pauses to have become as long as they get.
   await eventually('the attempts', () => refusing.accepted >= 12);
   await refusing.close();
 
@@ -317,7 +317,7 @@ describe('a server', () => {
   function openStream() {
     let end: { readonly error: grpc.ServiceError | null } | null = null;
     const stream = client.makeClientStreamRequest<Uint8Array, Uint8Array>(
-      lanePath('exchange'),
+      channelPath('exchange'),
       toBuffer,
       (bytes) => bytes,
       (error) => {

@@ -6,7 +6,7 @@ import { type ConnectionOptions, connect as connectTls, createServer } from 'nod
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { PeerListener } from '../../../../src/consensus/transport/grpc/peer-listener.ts';
-import { lanePath, toBuffer } from '../../../../src/consensus/transport/grpc/peer-service.ts';
+import { channelPath, toBuffer } from '../../../../src/consensus/transport/grpc/peer-service.ts';
 import { encodeBatch } from '../../../../src/consensus/transport/peer-codec.ts';
 import { issuePeerCertificates } from '../../../../src/consensus/transport/tls/peer-certificates.ts';
 import { clientOptions, peerTls } from '../../../../src/consensus/transport/tls/peer-tls.ts';
@@ -159,7 +159,7 @@ it('a member waits before it connects again to a server that interrupts the hand
   await eventually('the report', () => a.heard.refusals.length > 0);
   expect(a.heard.refusals).toStrictEqual([{ peer: 'b', reason: 'it interrupts the TLS handshake' }]);
   await setTimeout(600);
-  // One for each lane.
+  // One for each channel.
   expect(connections).toBe(2);
 });
 
@@ -180,7 +180,7 @@ describe('a server', () => {
     try {
       return await new Promise((resolve) => {
         const stream = client.makeClientStreamRequest<Uint8Array, Uint8Array>(
-          lanePath('exchange'),
+          channelPath('exchange'),
           toBuffer,
           (bytes) => bytes,
           new grpc.Metadata(),

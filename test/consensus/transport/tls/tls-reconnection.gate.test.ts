@@ -6,7 +6,7 @@ import { numbered } from '../recorder.ts';
 import { PausableProxy } from '../tcp.ts';
 import { connected, eventually, Members } from '../world.ts';
 
-it('needs one TLS handshake for each lane after a reset, and still reports that a process has ended', async () => {
+it('needs one TLS handshake for each channel after a reset, and still reports that a process has ended', async () => {
   const world = await grpcWorld({ stableMs: 0, handshakeTimeoutMs: 30_000 }, [clusterSecret]);
   const members = new Members(world);
   const proxy = new PausableProxy(world.portOf('b'));

@@ -8,7 +8,7 @@ import { Connections } from '../../../../src/server/api/admission/connections.ts
 import { HeldMemory } from '../../../../src/server/api/admission/held-memory.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
 import { startInside } from '../servers.ts';
-import { slowTurns } from '../slow-turns.ts';
+import { slowIterations } from '../slow-iterations.ts';
 
 const count = 10;
 
@@ -38,7 +38,7 @@ test.each([
     timeoutMs: 5_000,
     what: 'all connections',
   });
-  const endSlowTurns = slowTurns(() => {
+  const endSlowIterations = slowIterations(() => {
     ended = 0;
   });
   for (const client of clients) close(client);
@@ -46,7 +46,7 @@ test.each([
     // The clock of this process runs too fast for `waitFor`.
     while (closed < count) await new Promise((resolve) => setImmediate(resolve));
   } finally {
-    endSlowTurns();
+    endSlowIterations();
     server.close();
   }
   expect(most).toBe(1);
@@ -85,14 +85,14 @@ async function mostDestroyed(destroyAll: (sockets: readonly Socket[]) => void): 
     };
     return socket;
   });
-  const endSlowTurns = slowTurns(() => {
+  const endSlowIterations = slowIterations(() => {
     destroyed = 0;
   });
   // The current turn began with the usual clock.
   await new Promise((resolve) => setImmediate(resolve));
   destroyAll(sockets);
   while (sockets.some((socket) => !socket.destroyed)) await new Promise((resolve) => setImmediate(resolve));
-  endSlowTurns();
+  endSlowIterations();
   return most;
 }
 

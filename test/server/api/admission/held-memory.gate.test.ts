@@ -59,7 +59,7 @@ const frame = Buffer.alloc(5);
 const ask = (session: http2.ClientHttp2Session) =>
   requestBeside(session, 'manifest.v1.Registry/ListServices', {}).end(frame);
 
-const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
 const until = (look: () => boolean, message: string) => expect.poll(look, { timeout: 20_000, message }).toBe(true);
 
@@ -77,10 +77,10 @@ describe('memory that clients hold', () => {
     memory.of(short).set(1_000);
     memory.of(long).set(4 * 2 ** 20);
     vi.advanceTimersByTime(2_500);
-    await nextTurn();
+    await nextIteration();
     expect([short.destroyed, long.destroyed]).toEqual([true, false]);
     vi.advanceTimersByTime(1_000);
-    await nextTurn();
+    await nextIteration();
     expect(long.destroyed).toBe(true);
     expect(memory.bytes).toBe(0);
   });

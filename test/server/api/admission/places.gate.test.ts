@@ -9,7 +9,7 @@ import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { definitionOf, requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../servers.ts';
-import { holdTurns } from '../slow-turns.ts';
+import { holdLane } from '../slow-iterations.ts';
 import { fillLane, inUse, maxPerClient, smallBudget, takePlaces } from './places.ts';
 
 const target = { name: 'web', id: 'a' };
@@ -160,7 +160,7 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     ['registration', 1],
   ] as const)('a %s whose client left before its turn is carried out %i times', async (name, count) => {
     const { fake, send, expectInUse, untilGone } = await start(protocol);
-    const turns = holdTurns('request');
+    const turns = holdLane('request');
     const { leave } = send(name);
     await turns.waiting(1);
     leave();

@@ -103,7 +103,7 @@ describe('a stream of heartbeats', () => {
     };
     for (let turn = 0; turn < 20; turn++) processScheduler.later('receive', '127.0.0.1', useUpTurn);
     letGo();
-    await Promise.all([buffer(stream), processScheduler.turn('receive', '127.0.0.1')]);
+    await Promise.all([buffer(stream), processScheduler.waitInLane('receive', '127.0.0.1')]);
     expect(batchesBeforeInput).toBeGreaterThan(1);
   });
 

@@ -8,7 +8,7 @@ import { reflectionServices } from '../../../../src/server/api/grpc/reflection.t
 import { schema } from '../../../../src/shared/grpc-messages/schema.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { startGrpc } from '../servers.ts';
-import { slowTurns } from '../slow-turns.ts';
+import { slowIterations } from '../slow-iterations.ts';
 import { requestBeside } from './grpc-calls.ts';
 
 test('reflection decodes each file once for each of its versions: the first call must not block a leader', () => {
@@ -46,7 +46,7 @@ test.each([
     mostInTurn = Math.max(mostInTurn, sent.mock.calls.length - before);
     before = sent.mock.calls.length;
   };
-  const end = slowTurns(turn);
+  const end = slowIterations(turn);
   const emptyMessages = Buffer.alloc(5 * count);
   await once(requestBeside(session, path, {}).end(emptyMessages).resume(), 'close');
   end();

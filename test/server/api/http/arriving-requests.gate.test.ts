@@ -2,15 +2,15 @@ import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../../src/server/api/admission/held-memory.ts';
-import { arrivalOf, beginInTurns, parseInTurns } from '../../../../src/server/api/http/arriving-requests.ts';
+import { arrivalOf, paceParsing, paceRequests } from '../../../../src/server/api/http/arriving-requests.ts';
 import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
-import { slowTurns } from '../slow-turns.ts';
+import { slowIterations } from '../slow-iterations.ts';
 import { Conversation } from './conversation.ts';
 
 /** Requests that began in the current turn of the event loop, and the most in one turn. */
 let begun = 0;
 let most = 0;
-let endSlowTurns: () => void;
+let endSlowIterations: () => void;
 
 const server = createServer((_request, response) => {
   most = Math.max(most, ++begun);
@@ -18,15 +18,15 @@ const server = createServer((_request, response) => {
 });
 
 beforeEach(async () => {
-  beginInTurns(server);
+  paceRequests(server);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  endSlowTurns = slowTurns(() => {
+  endSlowIterations = slowIterations(() => {
     begun = 0;
   });
 });
 
 afterEach(() => {
-  endSlowTurns();
+  endSlowIterations();
   vi.restoreAllMocks();
   server.close();
 });
@@ -52,7 +52,7 @@ test('packets that arrive together are parsed in different turns', async () => {
     };
     request.on('data', count).on('end', () => response.end('x'));
   });
-  parseInTurns(parsing, memory);
+  paceParsing(parsing, memory);
   await new Promise<void>((resolve) => parsing.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(parsing.address() as AddressInfo).port}`;
   const conversations = await Promise.all(Array.from({ length: 5 }, () => Conversation.with(url)));
@@ -60,7 +60,7 @@ test('packets that arrive together are parsed in different turns', async () => {
     conversation.say('POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n');
   }
   await waitFor(() => received === 5 || undefined, { timeoutMs: patienceMs, what: 'the headers of all requests' });
-  const endCounting = slowTurns(() => parsed.clear());
+  const endCounting = slowIterations(() => parsed.clear());
   for (const conversation of conversations) conversation.say(`${'1\r\n \r\n'.repeat(100)}0\r\n\r\n`);
   await Promise.all(conversations.map((conversation) => conversation.untilOver()));
   endCounting();
@@ -79,7 +79,7 @@ test('a request whose packet waited for its turn arrived when the packet was rea
   });
   let accepted = 0;
   parsing.on('connection', () => accepted++);
-  parseInTurns(parsing, new HeldMemory(1_000_000));
+  paceParsing(parsing, new HeldMemory(1_000_000));
   await new Promise<void>((resolve) => parsing.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(parsing.address() as AddressInfo).port}`;
   const conversations = await Promise.all(Array.from({ length: 5 }, () => Conversation.with(url)));

@@ -167,13 +167,13 @@ describe('a member', () => {
   ])('has $cleanMs clean ms after heartbeats failed with the leader $leaderId', async ({ leaderId, cleanMs }) => {
     const world = new CallsWorld();
     const read = world.calls.confirm();
-    world.turn();
+    world.iterate();
     world.calls.confirmed({ context: world.asked[0] ?? 0, index: 1 });
     world.calls.endReads();
     await read;
     world.leaderId = leaderId;
     const renewed = world.calls.renew([1], 'one');
-    world.turn();
+    world.iterate();
     world.nowMs += 5_000;
     world.calls.tick();
     await expect(renewed).rejects.toMatchObject({ retryable: true });

@@ -77,7 +77,7 @@ describe('the time of a turn', () => {
     async (lane) => {
       run('long', 'all of it', 10);
       for (let i = 0; i < 100; i++) run(lane, 'short', 1 / 8);
-      for (let i = 0; i < 100; i++) void scheduler.turn('watch').then(piece('slice', 2));
+      for (let i = 0; i < 100; i++) void scheduler.waitInLane('watch').then(piece('slice', 2));
       await turn();
       // Each lane has at least 4 of the 10 ms.
       expect(done.filter((name) => name === 'short').length).toBeGreaterThanOrEqual(32);
@@ -96,7 +96,7 @@ describe('the time of a turn', () => {
       for (let event = 0; event < 64; event++) await Promise.resolve().then(piece('event', 1 / 32));
     };
     for (let i = 0; i < 100; i++) scheduler.later('receive', '', piece('heartbeat', 1 / 8));
-    for (let i = 0; i < 100; i++) void scheduler.turn('watch').then(sendEvents);
+    for (let i = 0; i < 100; i++) void scheduler.waitInLane('watch').then(sendEvents);
     await turn();
     // The heartbeats have at least 4 of the 10 ms.
     expect(done.filter((name) => name === 'heartbeat').length).toBeGreaterThanOrEqual(32);
@@ -124,7 +124,7 @@ describe('the time of a turn', () => {
   });
 
   test('includes what follows a promise', async () => {
-    for (const name of ['a', 'b', 'c', 'd']) void scheduler.turn('request').then(piece(name, 10));
+    for (const name of ['a', 'b', 'c', 'd']) void scheduler.waitInLane('request').then(piece(name, 10));
     expect((await turn()).length).toBeLessThanOrEqual(2);
   });
 });

@@ -1,5 +1,6 @@
 /** This file parses the body of `PUT /v1/txn`. Its errors never quote a value, because values can be secrets. */
 
+import { isObject } from '../../../../shared/base/is-object.ts';
 import { invalid } from '../../../../shared/consul/fields.ts';
 import { refuseOtherNamespace } from '../../../../shared/consul/namespaces.ts';
 import { RegistryError } from '../../../../shared/replicated/errors.ts';
@@ -110,7 +111,7 @@ function parseFields<Name extends string>(
   names: readonly Name[],
   place: string,
 ): Partial<Record<Name, unknown>> {
-  if (typeof object !== 'object' || object === null || Array.isArray(object)) {
+  if (!isObject(object)) {
     throw invalid(`${place} must be an object. An operation looks like {"KV": {"Verb": "get", "Key": "a"}}.`);
   }
   const fields: Partial<Record<Name, unknown>> = {};

@@ -7,7 +7,7 @@ import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held, HeldMemory } from '../../admission/held-memory.ts';
-import { receiveLater } from '../../admission/socket-turns.ts';
+import { receiveLater } from '../../admission/socket-queues.ts';
 import type { SentAway } from './sent-away.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 
@@ -24,7 +24,7 @@ const bytesPerRequest = 1024;
 
 export type RequestHandler = (client: CallClient, stream: Stream, head: RequestHead) => StreamListener;
 
-/** Passes bytes between a socket and its HTTP/2 connection. All output of one turn of the event loop is one write. */
+/** Passes bytes between a socket and its HTTP/2 connection. All output of one iteration of the event loop is one write. */
 export class ClientConnection implements CallClient, ConnectionListener {
   readonly socket: Socket;
   readonly name: string;
@@ -94,7 +94,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
 
   /**
    * Takes the next portion of what the socket has read while it was paused. After `resume`, Node.js would emit those
-   * packets one by one, and each would wait for a turn of its own, so that waiting heartbeats would form no batches. The
+   * packets one by one, and each would wait for an iteration of its own, so that waiting heartbeats would form no batches. The
    * rest stays in the socket, which stops reading when its buffer is full.
    */
   #takeBuffered(): Buffer | null {
@@ -227,7 +227,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
     if (this.#quietChecks > quietChecks) this.socket.destroy();
     if (this.#quietChecks !== quietChecks) return;
     this.#connection.ping();
-    // The PING is written now, so that the scheduler counts the time of the write in this turn.
+    // The PING is written now, so that the scheduler counts the time of the write in this iteration.
     this.#flush();
   }
 }

@@ -6,7 +6,7 @@ import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { HeldMemory } from '../../admission/held-memory.ts';
-import { receiveInTurn } from '../../admission/socket-turns.ts';
+import { receiveWhenFree } from '../../admission/socket-queues.ts';
 import { ClientConnection } from './client-connection.ts';
 import { SentAway } from './sent-away.ts';
 import { type CallClient, type Method, ServerCall } from './server-call.ts';
@@ -126,10 +126,10 @@ export class GrpcServer {
 
   #checkAlive(): void {
     this.#sentAway.forgetOld();
-    // The checks are spread over several turns, because thousands of idle connections can need a PING or be closed at
+    // The checks are spread over several iterations, because thousands of idle connections can need a PING or be closed at
     // once.
     for (const connection of this.#connections)
-      receiveInTurn(connection.socket, () => connection.checkAlive(quietChecks));
+      receiveWhenFree(connection.socket, () => connection.checkAlive(quietChecks));
   }
 
   /** Stops accepting calls, waits up to `graceMs` for the open calls, and then destroys the remaining connections. */

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { status as grpcStatus } from '@grpc/grpc-js';
+import { maxTimerMs } from '../../../../shared/base/clock.ts';
 import { returnBuffer } from '../../../../shared/base/runtime/response-buffers.ts';
 import { type Lane, processScheduler } from '../../../../shared/base/runtime/scheduler.ts';
 import { errorCode } from '../../../http2/errors.ts';
@@ -7,7 +8,7 @@ import type { FieldLine } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { type Held, stuckMs } from '../../admission/held-memory.ts';
-import { receiveInTurn } from '../../admission/socket-turns.ts';
+import { receiveWhenFree } from '../../admission/socket-queues.ts';
 import { MessageReader, withPrefix } from './message-reader.ts';
 import { type CallStatus, fieldValue, isStatus, responseHead, timeoutOf, trailersOf } from './status.ts';
 
@@ -58,7 +59,6 @@ const bytesPerCall = 3 * 1024;
 
 /** Deadlines are rounded up to a multiple of this. Node keeps timers of equal duration in one list, which is cheap. */
 const timerStepMs = 16;
-const maxTimerMs = 2 ** 31 - 1;
 
 /** One gRPC call on an HTTP/2 stream. This class handles messages as bytes, and does not decode them. */
 export class ServerCall implements StreamListener {
@@ -110,8 +110,8 @@ export class ServerCall implements StreamListener {
       this.#handler.admit();
       if (timeoutMs <= maxTimerMs - timerStepMs) {
         const timerMs = Math.ceil(timeoutMs / timerStepMs) * timerStepMs;
-        // The timeout is handled in its turn, because thousands of calls can have the same deadline.
-        this.#timer = setTimeout(() => receiveInTurn(this.client.socket, () => this.#deadlinePassed()), timerMs);
+        // The timeout is handled in the queue, because thousands of calls can have the same deadline.
+        this.#timer = setTimeout(() => receiveWhenFree(this.client.socket, () => this.#deadlinePassed()), timerMs);
       }
       if (this.#method.requestStream) this.#handler.serve();
     });
@@ -146,8 +146,8 @@ export class ServerCall implements StreamListener {
   /**
    * Reads the next message of a stream. Also returns up to `maxMore` messages that have already arrived behind it, as
    * long as those have at most `maxBytes` together.
-   * @param decode is called synchronously, so that the scheduler counts its time in this turn
-   * @param lane where the reading waits for its turn; by default, it waits behind the input of the client's sockets
+   * @param decode is called synchronously, so that the scheduler counts its time in this iteration
+   * @param lane where the reading waits in the queue; by default, it waits behind the input of the client's sockets
    * @returns an empty list if there are no more messages, or if the call has ended
    */
   next<T>(decode: (message: Buffer) => T, maxMore = 0, maxBytes = 0, lane?: Lane): Promise<T[]> {
@@ -167,9 +167,9 @@ export class ServerCall implements StreamListener {
         this.#take = take;
         this.#takeMessages();
       };
-      // Reading waits for its turn, because each of hundreds of streams can have 13,000 empty messages waiting.
+      // Reading waits in the queue, because each of hundreds of streams can have 13,000 empty messages waiting.
       if (lane) processScheduler.run(lane, this.client.name, read);
-      else receiveInTurn(this.client.socket, read);
+      else receiveWhenFree(this.client.socket, read);
     });
   }
 
@@ -322,7 +322,7 @@ export class ServerCall implements StreamListener {
       this.#handOver(null);
       this.onDrain();
     };
-    // Cancelled calls are released over several turns, because thousands of watches end together when their connection
+    // Cancelled calls are released over several iterations, because thousands of watches end together when their connection
     // closes.
     if (this.#code === null) processScheduler.run('release', this.client.name, release);
     else release();

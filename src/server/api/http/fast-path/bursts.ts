@@ -6,7 +6,7 @@ const maxWrites = 64;
 const writes: (() => void)[] = [];
 
 /**
- * Queues a socket write, to run together with the other writes of this turn of the event loop. Consecutive writes are
+ * Queues a socket write, to run together with the other writes of this iteration of the event loop. Consecutive writes are
  * faster, because the kernel's code stays in the CPU cache and the reading processes stay awake.
  */
 export function inBurst(write: () => void): void {

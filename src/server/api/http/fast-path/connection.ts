@@ -8,7 +8,7 @@ import { delayEnd, presentMs } from '../../../../shared/listeners/plain-clients.
 import { longBytes } from '../../admission/budget.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held } from '../../admission/held-memory.ts';
-import { receiveLater } from '../../admission/socket-turns.ts';
+import { receiveLater } from '../../admission/socket-queues.ts';
 import type { Pipeline } from '../../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../../request-id.ts';
 import { noteArrival } from '../arriving-requests.ts';
@@ -98,7 +98,7 @@ class FastConnection {
   readonly client: string;
   readonly #path: FastPath;
   /**
-   * Counts received bytes that wait for their turn, for the request's body, or for the response to an earlier request.
+   * Counts received bytes that wait in the queue, for the request's body, or for the response to an earlier request.
    */
   readonly #waiting: Held;
   /** The position of this connection among those that the port has accepted. */
@@ -143,7 +143,7 @@ class FastConnection {
 
   /**
    * A gateway reads the first heartbeat of its two newest connections at once, because it can protect only leases that it knows.
-   * Node accepts one connection in each turn of the event loop, so this hardly makes a turn longer. Other requests keep their order.
+   * Node accepts one connection in each iteration of the event loop, so this hardly makes an iteration longer. Other requests keep their order.
    */
   #skipsQueue(packet: Buffer): boolean {
     const { pipeline, accepted, table } = this.#path;

@@ -55,7 +55,7 @@ beforeEach(async () => {
   vi.useFakeTimers({ toFake: ['performance', 'setInterval', 'clearInterval'] });
   // A turn ends only when the test lets time pass. That of the last test had another clock.
   vi.spyOn(systemClock, 'monotonicMs').mockImplementation(() => performance.now());
-  await processScheduler.turn('member');
+  await processScheduler.waitInLane('member');
   memory = new HeldMemory(Number.POSITIVE_INFINITY, timeoutMs);
   socket = new TestSocket();
   messages = [];

@@ -33,7 +33,7 @@ class SocketLine {
 const lines = new WeakMap<Socket, SocketLine>();
 
 /**
- * Runs the work in a later turn of the event loop, after all earlier work of this socket.
+ * Runs the work in a later iteration of the event loop, after all earlier work of this socket.
  * @param bytes the amount of input that the work has to process
  */
 export function receiveLater(socket: Socket, work: () => void, bytes = 0): void {
@@ -47,21 +47,21 @@ export function receiveLater(socket: Socket, work: () => void, bytes = 0): void 
 }
 
 /** Runs the work now if the lane `receive` is free, and otherwise queues it with `receiveLater`. */
-export function receiveInTurn(socket: Socket, work: () => void): void {
+export function receiveWhenFree(socket: Socket, work: () => void): void {
   if (processScheduler.isFree('receive')) work();
   else receiveLater(socket, work);
 }
 
 /**
- * Limits how many connections end in one turn of the event loop. A host can close thousands of connections at once, and
+ * Limits how many connections end in one iteration of the event loop. A host can close thousands of connections at once, and
  * each can take a millisecond if its request was incomplete. Raft's messages must not wait for all of that. The `end`
  * event stays behind the socket's queued input, because a process can send its deregistration and exit.
  */
-export function endInTurns(socket: Socket, client: string): void {
+export function paceEnds(socket: Socket, client: string): void {
   interceptEvents(socket, (emit) => (event, ...values) => {
     if (event === 'end') {
       // The socket may have been destroyed while the event waited. A destroyed socket must not emit `end`.
-      receiveInTurn(socket, () => socket.destroyed || emit(event));
+      receiveWhenFree(socket, () => socket.destroyed || emit(event));
     } else if (event === 'error' || event === 'close') {
       lines.get(socket)?.release();
       processScheduler.run('release', client, () => emit(event, ...values));

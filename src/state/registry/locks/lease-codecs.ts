@@ -1,11 +1,11 @@
 import { levelFor } from '../../../shared/replicated/feature-levels.ts';
 import { checkSession, maxSessionIdCharacters } from '../../../shared/replicated/keys/sessions.ts';
 import type { LeaseCommand } from '../../../shared/replicated/locks/lease-commands.ts';
-import type { Table } from '../command-rows.ts';
+import type { Table } from '../command-codecs.ts';
 import { checkClaim, checkClaimName, checkLock, lockFromWire, lockToWire, sessionFromWire } from './lease-encoding.ts';
 
-/** The rows of the command table for claims and sessions. */
-export const leaseRows: Pick<Table, LeaseCommand['type']> = {
+/** The codecs of the command table for claims and sessions. */
+export const leaseCodecs: Pick<Table, LeaseCommand['type']> = {
   'claim-lock': {
     field: 'claimLock',
     level: levelFor.locks,

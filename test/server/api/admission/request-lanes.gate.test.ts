@@ -8,7 +8,7 @@ import type { ServedOptions } from '../../../../src/shared/model/service.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { type GrpcTestServer, type RestTestServer, startGrpc, startInside } from '../servers.ts';
-import { holdTurns, slowTurns } from '../slow-turns.ts';
+import { holdLane, slowIterations } from '../slow-iterations.ts';
 
 let budget: Budget;
 let rest: RestTestServer;
@@ -63,7 +63,7 @@ test.each([
   ['a large REST batch of heartbeats', 'heartbeat', () => post('/v1/heartbeats', batch)],
   ['a REST request for monitoring', 'monitoring', () => get('/v1/health')],
 ] as const)('%s waits for a turn in the lane %s, and keeps the time of its arrival', async (_what, lane, send) => {
-  const turns = holdTurns(lane);
+  const turns = holdLane(lane);
   const response = send();
   await turns.waiting(1);
   const served = () => rest.fake.seen.filter((options: ServedOptions) => options.client) as ServedOptions[];
@@ -76,13 +76,13 @@ test.each([
 
 test('single heartbeats do not wait', async () => {
   await rest.fake.register(registration);
-  holdTurns('heartbeat');
+  holdLane('heartbeat');
   expect(await call('Registry/Heartbeat', target)).toHaveProperty('response');
   expect((await fetch(`${rest.url}/v1/services/web/a/heartbeat`, { method: 'PUT' })).status).toBe(204);
 });
 
 test('bodies that wait to be parsed take memory, and are not parsed after their connection was closed', async () => {
-  const turns = holdTurns('heartbeat');
+  const turns = holdLane('heartbeat');
   const body = '{"instances": []}'.padEnd(60_000);
   const head = `POST /v1/heartbeats HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
   const send = () => {
@@ -113,14 +113,14 @@ test('calls with the same deadline end in different turns', async () => {
   onTestFinished(() => statuses.mockRestore());
   const session = http2.connect(`http://${grpc.address}`);
   onTestFinished(() => destroySession(session));
-  const endSlowTurns = slowTurns(() => {
+  const endSlowIterations = slowIterations(() => {
     ended = 0;
   });
   const calls = Array.from({ length: 5 }, () =>
     requestBeside(session, 'manifest.v1.Registry/GetService', { 'grpc-timeout': '300m' }).resume(),
   );
   await Promise.all(calls.map((each) => once(each, 'close')));
-  endSlowTurns();
+  endSlowIterations();
   expect(statuses).toHaveBeenCalledTimes(5);
   expect(most).toBe(1);
 });

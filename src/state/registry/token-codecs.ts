@@ -1,4 +1,4 @@
-/** The rows of `command-table.ts` for tokens, and for the invitations that create tokens. */
+/** The codecs of `command-table.ts` for tokens, and for the invitations that create tokens. */
 
 import type { Enrolment } from '../../shared/replicated/access/node-invitations.ts';
 import { type Rights, rightsOf } from '../../shared/replicated/access/tokens.ts';
@@ -10,7 +10,7 @@ import {
   sha256,
 } from '../../shared/replicated/validation/node-invitation-request.ts';
 import { parseTokenRequest, tokenName } from '../../shared/replicated/validation/token-request.ts';
-import type { Table } from './command-rows.ts';
+import type { Table } from './command-codecs.ts';
 
 /** One `note-token-use` command lists the hashes of at most this many tokens. */
 export const maxHashesPerCommand = 1_000;
@@ -72,7 +72,7 @@ function checkHash(hash: string): void {
   if (!sha256.safeParse(hash).success) throw new Error('The hash of its token is not a SHA-256 hash.');
 }
 
-export const tokenRows: Pick<Table, (TokenCommand | NodeInvitationCommand)['type']> = {
+export const tokenCodecs: Pick<Table, (TokenCommand | NodeInvitationCommand)['type']> = {
   'create-token': {
     field: 'createToken',
     level: levelFor.tokens,

@@ -1,4 +1,4 @@
-/** The types of the rows in `command-table.ts`, and of the protobuf messages that the rows convert. */
+/** The types of the codecs in `command-table.ts`, and of the protobuf messages that the codecs convert. */
 
 import type { CheckUpdate } from '../../shared/replicated/consul/compat.ts';
 import type { RestartRun } from '../../shared/replicated/drains/runs.ts';
@@ -17,8 +17,8 @@ import type {
 } from '../../shared/replicated/machine.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
-import type { WireSourceBodies } from './sources/source-rows.ts';
-import type { WireTokenBodies } from './token-rows.ts';
+import type { WireSourceBodies } from './sources/source-codecs.ts';
+import type { WireTokenBodies } from './token-codecs.ts';
 
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<
@@ -108,7 +108,7 @@ export interface CommandSender {
   readonly within?: readonly string[];
 }
 
-export interface CommandRow<C extends Command, Field extends keyof WireBodies> {
+export interface CommandCodec<C extends Command, Field extends keyof WireBodies> {
   /** The field of the protobuf message that holds commands of this type. */
   readonly field: Field;
   /** The feature level that introduced the type (`levelFor` in `feature-levels.ts`). */
@@ -122,5 +122,5 @@ export interface CommandRow<C extends Command, Field extends keyof WireBodies> {
 }
 
 export type Table = {
-  readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: CommandRow<C, F> }[keyof WireBodies];
+  readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: CommandCodec<C, F> }[keyof WireBodies];
 };

@@ -1,4 +1,4 @@
-/** The rows of `command-table.ts` for the commands that drain instances. */
+/** The codecs of `command-table.ts` for the commands that drain instances. */
 
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
 import { maxOutputBytes } from '../../../shared/replicated/checks/checks.ts';
@@ -7,12 +7,12 @@ import type { RestartRun } from '../../../shared/replicated/drains/runs.ts';
 import { levelFor } from '../../../shared/replicated/feature-levels.ts';
 import type { SetMaintenanceCommand } from '../../../shared/replicated/machine.ts';
 import { parseMaintenance } from '../../../shared/replicated/validation/validation.ts';
-import type { Table, WireRun } from '../command-rows.ts';
+import type { Table, WireRun } from '../command-codecs.ts';
 
 /** A character takes at most four bytes. */
 export const maxReasonBytes = 4 * maxReasonCharacters;
 
-export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> = {
+export const drainCodecs: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> = {
   'set-maintenance': {
     field: 'setMaintenance',
     level: levelFor.drains,

@@ -10,7 +10,7 @@ import { checkSourcePut } from '../../../shared/replicated/sources/source-puts.t
 import { maxItemsPerChange, type Omissions } from '../../../shared/replicated/sources/sources.ts';
 import { registrationFromJson, registrationToJson } from '../../../shared/replicated/stored/logged-registration.ts';
 import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
-import type { Table } from '../command-rows.ts';
+import type { Table } from '../command-codecs.ts';
 import { checkOpening, checkProgress } from './stored-source.ts';
 
 interface WireBoundary {
@@ -49,8 +49,8 @@ const boundaryFromWire = ({ within }: WireBoundary) => within && { environments:
 
 const keyOf = ({ name, id }: InstanceKey): InstanceKey => ({ name, id });
 
-/** The rows of the command table for sources. */
-export const sourceRows: Pick<Table, SourceCommand['type']> = {
+/** The codecs of the command table for sources. */
+export const sourceCodecs: Pick<Table, SourceCommand['type']> = {
   'open-source': {
     field: 'openSource',
     level: levelFor.sources,

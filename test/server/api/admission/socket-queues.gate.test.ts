@@ -9,7 +9,7 @@ import { isKept } from '../../../garbage.ts';
 import { block, frame, opening } from '../../http2/frames.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside } from '../servers.ts';
-import { holdTurns } from '../slow-turns.ts';
+import { holdLane } from '../slow-iterations.ts';
 import { inUse, smallBudget } from './places.ts';
 
 const patience = { timeout: 10_000 };
@@ -26,7 +26,7 @@ function nextAccepted(): Promise<WeakRef<Socket>> {
 }
 
 function isCollected(socket: WeakRef<Socket>): boolean {
-  // The spies of `holdTurns` remember the work of all lanes.
+  // The spies of `holdLane` remember the work of all lanes.
   vi.clearAllMocks();
   return !isKept(socket);
 }
@@ -40,7 +40,7 @@ test('a gRPC connection that is closed gives all back while the bytes of its cli
   const watch = () => requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await once(watch(), 'response');
   const socket = await accepted;
-  const turns = holdTurns('receive');
+  const turns = holdLane('receive');
   watch();
   await turns.waiting(1);
   expect(inUse(budget)).toEqual(['watch', 'held']);
@@ -74,7 +74,7 @@ test.each([
   // A turn never runs out of time, however busy the machine is.
   const clock = vi.spyOn(systemClock, 'monotonicMs').mockReturnValue(0);
   onTestFinished(() => clock.mockRestore());
-  const turns = holdTurns('receive');
+  const turns = holdLane('receive');
   const headers = frame(frameType.headers, frameFlag.endHeaders, 1, head);
   const unknown = frame(0xff, 0, 0, Buffer.alloc(moreBytes));
   client.write(Buffer.concat([opening, headers, frame(frameType.data, frameFlag.endStream, 1, request), unknown]));
@@ -90,7 +90,7 @@ test('a REST connection that is closed is not kept by its request that waits', a
   const rest = await startInside();
   onTestFinished(() => rest.close());
   const accepted = nextAccepted();
-  const turns = holdTurns('receive');
+  const turns = holdLane('receive');
   const client = connect(Number(new URL(rest.url).port), '127.0.0.1').on('error', () => {});
   client.write('GET /v1/services HTTP/1.1\r\nHost: localhost\r\n\r\n');
   await turns.waiting(1);

@@ -6,7 +6,7 @@ import { type Lane, processScheduler } from '../../../src/shared/base/runtime/sc
  * @param turn called in each turn
  * @returns a function that ends it
  */
-export function slowTurns(turn: () => void): () => void {
+export function slowIterations(turn: () => void): () => void {
   let counting: NodeJS.Immediate;
   const count = () => {
     turn();
@@ -25,7 +25,7 @@ export function slowTurns(turn: () => void): () => void {
 }
 
 /** Work in this lane of the process gets no turn until `end`. */
-export function holdTurns(lane: Lane) {
+export function holdLane(lane: Lane) {
   const held: (() => void)[] = [];
   const [isFree, later] = [
     processScheduler.isFree.bind(processScheduler),
