@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 
 /** Linux counts CPU time in hundredths of a second for programs, whatever its own clock does. */
 const ticksPerSecond = 100;
@@ -19,6 +20,33 @@ function ticks(file: string, ...positions: readonly number[]): number {
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   // What stands behind the name is field 3, at position 2 of proc(5)'s list counted from 0.
   return positions.reduce((sum, position) => sum + Number(fields[position - 2]), 0);
+}
+
+/**
+ * Waits until no thread of the processes runs, and returns their CPU time in milliseconds. It has the precision of the
+ * scheduler, which is exact only for a thread that sleeps.
+ */
+export async function cpuMsAtRest(pids: readonly number[]): Promise<number> {
+  const ofThreads = (file: string) =>
+    pids.flatMap((pid) =>
+      readdirSync(`/proc/${pid}/task`).map((id) => textOfThread(`/proc/${pid}/task/${id}/${file}`)),
+    );
+  const cpuMs = () => ofThreads('schedstat').reduce((sum, text) => sum + Number(text.split(' ')[0]), 0) / 1e6;
+  for (;;) {
+    const before = cpuMs();
+    // The second reading shows whether a thread has woken another one while their states were read.
+    if (!ofThreads('stat').some((text) => /\) [RD] /.test(text)) && cpuMs() === before) return before;
+    await setTimeout(1);
+  }
+}
+
+/** Returns an empty text if the thread has ended. */
+function textOfThread(file: string): string {
+  try {
+    return readFileSync(file, 'latin1');
+  } catch {
+    return '';
+  }
 }
 
 /** Returns the process, followed by the running children of its main thread. */

@@ -87,6 +87,12 @@ export const tools: readonly Tool[] = [
     summary: 'Measures how long each kind of request blocks a member.',
     file: 'scripts/bench/queries.ts',
   },
+  {
+    name: 'bench:survey',
+    summary: 'Measures the CPU time of every request, beside Consul.',
+    file: 'scripts/bench/survey/main.ts',
+    before: build,
+  },
   { name: 'bench:tasks', summary: 'Measures the quality of the search by task.', file: 'scripts/bench/tasks.ts' },
   {
     name: 'bench:ui',

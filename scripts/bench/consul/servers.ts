@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Cluster, freePorts } from '../../../test/harness/cluster.ts';
+import { Cluster, type ClusterOptions, freePorts } from '../../../test/harness/cluster.ts';
 import { call } from '../../../test/harness/rest.ts';
 import { waitFor } from '../../../test/harness/wait-for.ts';
 
 export const host = '127.0.0.1';
 
-/** Three processes that serve Consul's API and DNS. */
+/** The processes that serve Consul's API and DNS. */
 export interface Servers {
   readonly httpPorts: readonly number[];
   readonly dnsPorts: readonly number[];
@@ -22,30 +22,39 @@ export type AtEnd = (stop: () => unknown) => void;
 /** The quotas are raised, because all load comes from one address, which may use only half of a quota. */
 const quotas = { MANIFEST_MAX_INSTANCES: '100000000', MANIFEST_MAX_STATE_BYTES: '100000000000' };
 
-export async function startManifest(atEnd: AtEnd): Promise<Servers & { readonly cluster: Cluster }> {
-  const cluster = await Cluster.start({ manual: true, env: quotas });
+export async function startManifest(
+  atEnd: AtEnd,
+  options: ClusterOptions = {},
+): Promise<Servers & { readonly cluster: Cluster }> {
+  const cluster = await Cluster.start({ ...options, manual: true, env: { ...quotas, ...options.env } });
   atEnd(() => cluster.stop());
-  const dnsPorts = await freePorts(3);
+  const dnsPorts = await freePorts(cluster.members.length);
   const pids = dnsPorts.map((port, i) => cluster.startMember(i, { MANIFEST_DNS_PORT: String(port) }).pid ?? 0);
   await cluster.ready();
   return { cluster, httpPorts: cluster.members.map(({ rest }) => rest), dnsPorts, pids };
 }
 
 /** Starts Consul with the timing that its manual recommends for production, and without its limit of 200 connections per address. */
-export async function startConsul(program: string, atEnd: AtEnd): Promise<Servers & { readonly serfPorts: number[] }> {
+export async function startConsul(
+  program: string,
+  atEnd: AtEnd,
+  count = 3,
+): Promise<Servers & { readonly serfPorts: number[] }> {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-consul-'));
   const children: ChildProcess[] = [];
   atEnd(async () => {
     for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit');
     rmSync(directory, { recursive: true, force: true });
   });
-  const ports = await freePorts(12);
-  const [httpPorts = [], dnsPorts = [], serfPorts = [], rpcPorts = []] = [0, 3, 6, 9].map((i) => ports.slice(i, i + 3));
+  const ports = await freePorts(4 * count);
+  const [httpPorts = [], dnsPorts = [], serfPorts = [], rpcPorts = []] = [0, 1, 2, 3].map((i) =>
+    ports.slice(i * count, (i + 1) * count),
+  );
   for (const [i, http] of httpPorts.entries()) {
     const file = join(directory, `${i}.json`);
     const config = {
       server: true,
-      bootstrap_expect: 3,
+      bootstrap_expect: count,
       node_name: `server-${i}`,
       data_dir: join(directory, String(i)),
       bind_addr: host,
@@ -62,8 +71,8 @@ export async function startConsul(program: string, atEnd: AtEnd): Promise<Server
     children.push(spawn(program, ['agent', '-config-file', file], { stdio: 'ignore', env: {} }));
   }
   for (const port of httpPorts) {
-    const look = async () => (await call(`http://${host}:${port}`, 'GET', '/v1/catalog/nodes')).body.length === 3;
-    await waitFor(async () => (await look()) || undefined, { timeoutMs: 40_000, what: 'three servers of Consul' });
+    const look = async () => (await call(`http://${host}:${port}`, 'GET', '/v1/catalog/nodes')).body.length === count;
+    await waitFor(async () => (await look()) || undefined, { timeoutMs: 40_000, what: 'the servers of Consul' });
   }
   return { httpPorts, dnsPorts, serfPorts, pids: children.map(({ pid }) => pid ?? 0) };
 }
