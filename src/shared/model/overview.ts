@@ -3,7 +3,9 @@ import type { Environment, Status } from '../replicated/records.ts';
 import type { ServiceFact } from './causes/service-facts.ts';
 import type { NotChecked } from './checks/not-checked.ts';
 import type { NodeProblem } from './nodes/node-problems.ts';
-import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
+import type { DrainedInstance, Unserved, Verdict, VerdictState } from './verdict.ts';
+
+export type { Unserved };
 
 /**
  * The verdict decides whether a service has a problem. The kind says which of its instances are affected:
@@ -29,18 +31,6 @@ export type ProblemKind =
   | 'unserved'
   | 'below_minimum'
   | 'failing_calls';
-
-/** The interfaces that have no instance of a service to return, and why. docs/failures-reference.md explains the names. */
-export interface Unserved {
-  /**
-   * The affected interfaces, among `dns`, `xds`, `consul` and `mcp`. A name such as `leader.production` means that no
-   * candidate of that environment can lead, and `leader` means the same for the candidates without an environment. A later
-   * release can add names.
-   */
-  readonly interfaces: readonly string[];
-  /** The states that the instances of the service are in, such as `draining` or `unchecked`. */
-  readonly states: readonly string[];
-}
 
 /** The instance counts of a service in one environment. */
 export interface EnvironmentCounts extends Pick<Problem, 'instances' | 'instances_up' | 'instances_expired'> {

@@ -10,9 +10,11 @@ import { membersService } from '../replicated/members-service.ts';
 import { standsForNodes } from '../replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../replicated/records.ts';
 import { notChecked } from './checks/not-checked.ts';
-import type { Unserved } from './overview.ts';
+import type { EnvironmentVerdict, FailingCalls, Failure, VacancyGroup, Verdict } from './responses/verdict.ts';
 import type { Caller } from './selector/caller.ts';
 import { isWithin, type Placed, reachOf } from './selector/reach.ts';
+
+export type * from './responses/verdict.ts';
 
 interface StateRow {
   /** What people read. `verdictText` adds the environment and the region. */
@@ -77,144 +79,6 @@ export const fates = {
 } as const;
 
 export type Fate = keyof typeof fates;
-
-/** The places of one kind in which nothing serves, and whose instances had the same fate. */
-export interface VacancyGroup {
-  readonly kind: VacancyKind;
-  /** A later release can add fates. */
-  readonly fate: Fate;
-  readonly count: number;
-  /** The time, the instance and the label belong to the newest of these vacancies. An `expected` one has no instance. */
-  readonly since: string;
-  readonly instance?: string | undefined;
-  readonly label?: string | undefined;
-}
-
-/** What the registry has recorded about a failed instance. */
-export interface Failure {
-  /**
-   * `source` means that the instance's source reports it as unhealthy, or was not renewed until the instance expired.
-   * `restart` means that the instance deregistered during a safe restart, and has not returned in time.
-   * `reboot` means that it has not returned after a boot of its node, and `start` that it never had a check result.
-   */
-  readonly kind: (typeof failureKinds)[number];
-  /** The id of the instance. */
-  readonly instance: string;
-  /** The name of the instance for people, such as `web on h1`. The field is absent if that name is the id. */
-  readonly label?: string | undefined;
-  /** The reason of a crash, such as `exit code 7`, or the beginning of the failed check's output. */
-  readonly reason?: string | undefined;
-  /**
-   * The address from which the responding member has refused heartbeats for this instance. Any caller can send such a
-   * heartbeat, so this is evidence, and never changes the state.
-   */
-  readonly refused_from?: string | undefined;
-  /** The node of the instance, if the missing heartbeats are those of its agent, or the check is a check of the node. */
-  readonly node?: string | undefined;
-}
-
-/** A listed instance that is drained, or in maintenance. */
-export interface DrainedInstance {
-  readonly service: string;
-  readonly id: string;
-  /** The name of the instance for people, such as `web on h1`. */
-  readonly label: string;
-  readonly environment?: Environment | undefined;
-  /** When the drain began. The field is absent if the registry has not recorded that. */
-  readonly since?: string | undefined;
-  readonly reason?: string | undefined;
-  /** True if a safe restart of the instance or of its node holds the drain. */
-  readonly restart: boolean;
-  /** True if that restart should have ended by now. */
-  readonly overdue: boolean;
-}
-
-/** What callers by name report while their calls fail (docs/calls.md). Each list has at most 20 names. */
-export interface FailingCalls {
-  /** When the first of these reports arrived. A restart or a release of the called instances does not move this time. */
-  readonly since: string;
-  /** Who saw what, in sentences. */
-  readonly text: string;
-  /** The attempts in the latest reports, and how many of them have failed. */
-  readonly calls: number;
-  readonly failures: number;
-  /** The ids of the serving instances that fail their callers. */
-  readonly instances: readonly string[];
-  /** The number of those instances. */
-  readonly instances_total?: number | undefined;
-  /** The services to which those callers belong. */
-  readonly callers: readonly string[];
-  /** The services of which a process of this service reaches no instance. */
-  readonly unreached: readonly string[];
-  /** Since when the sites of the named instances have failed at the present rate, also under earlier registrations. */
-  readonly steady?: readonly SteadyFailure[] | undefined;
-  /** True if nearly all reported calls to all serving instances fail, and every declared dependent is among the callers. */
-  readonly total?: boolean | undefined;
-}
-
-export interface SteadyFailure {
-  readonly instance: string;
-  readonly since: string;
-}
-
-/** The verdict on a service in one environment. */
-export interface EnvironmentVerdict {
-  /** A later release can add states. */
-  readonly state: VerdictState;
-  /** It is never true for a preview, whatever its state is. */
-  readonly needs_attention: boolean;
-  /**
-   * Instances without an environment count as production. Their verdict lacks the field if the service names no
-   * environment, or has other instances that name production.
-   */
-  readonly environment?: Environment | undefined;
-  /** True if the instances name no environment, and only count as production. */
-  readonly environment_assumed?: boolean | undefined;
-  /** The verdict also holds for these callers if their environment lacks the service: `all`, or those in `development`. */
-  readonly shared_with?: string | undefined;
-  /** True if production does not claim the service, so that callers without an environment get staging and development too. */
-  readonly unclaimed?: boolean | undefined;
-  /** The number of local instances that are up and do not drain. All counts of a verdict count the ids of one process once. */
-  readonly serving: number;
-  /** The number of local instances that are unhealthy, or that were lost and whose places are still vacant. */
-  readonly failed: number;
-  /** The number of serving instances that have neither heartbeats nor a check of their own. The field is absent without any. */
-  readonly not_checked?: number | undefined;
-  /** The greatest `metadata.min_up` among the local instances, or that of the last one. The field is absent without a minimum. */
-  readonly min_up?: number | undefined;
-  /** The number of instances that count towards `min_up`, if it differs from `serving`, for example because of warnings. */
-  readonly counting?: number | undefined;
-  /** The number of new or restarted instances that are not ready yet. The field is absent without any. */
-  readonly starting?: number | undefined;
-  /** The version of the newest instance that has not become ready, if it states one. */
-  readonly starting_version?: string | undefined;
-  /** How many instances usually serve. The field is present only while fewer serve. */
-  readonly served_before?: number | undefined;
-  /** What became of the instances that lack, with the newest first. The field is absent without any. */
-  readonly vacancies?: readonly VacancyGroup[] | undefined;
-  /** The latest crash or expiry that has cost nothing, because an additional instance served. It raises no alarm. */
-  readonly spare_failure?: Failure | undefined;
-  /** True if the service had served for an hour or more, and now has no instance. */
-  readonly vanished?: boolean | undefined;
-  /** True if `expect` with the number `serving` would end the alarm. */
-  readonly ends_with_expect?: boolean | undefined;
-  /** The list has at most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
-  readonly drained?: readonly DrainedInstance[] | undefined;
-  /** Present while the reports of callers raise an alarm, even if the service has a worse state. */
-  readonly failing_calls?: FailingCalls | undefined;
-  /** One of the failed instances. */
-  readonly failure?: Failure | undefined;
-  /** The nearest peer region that serves in place of this region. For `down` and `unknown`, the region with that state. */
-  readonly region?: string | undefined;
-  /** Present if an interface returns no instance of this environment, although not all of them have failed. */
-  readonly unserved?: Unserved | undefined;
-}
-
-/** The verdict on the environment that matters most, which is production unless only another one needs attention. */
-export interface Verdict extends EnvironmentVerdict {
-  /** The verdicts on the other environments of the service. The field is absent, and never empty, without any. */
-  readonly others?: readonly EnvironmentVerdict[] | undefined;
-}
 
 const notRunning = { state: 'stopped', needs_attention: false, serving: 0, failed: 0 } as const;
 

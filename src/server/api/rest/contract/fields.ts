@@ -1,9 +1,6 @@
 import { z } from 'zod';
-
-/** A schema for each field of `T`. A field that is optional in `T` needs an optional schema. */
-export type FieldSchemas<T> = {
-  readonly [K in keyof T]-?: undefined extends T[K] ? z.ZodOptional<z.ZodType<T[K]>> : z.ZodType<T[K]>;
-};
+import { longEnvironmentName } from '../../../../shared/replicated/validation/registration-schemas.ts';
+import { type FieldSchemas, typedAs } from './shapes.ts';
 
 /** Builds an object schema, and lets the compiler check that it has exactly the fields of `T`. */
 export function fieldsOf<T>() {
@@ -15,3 +12,4 @@ export const timestamp = z
   .string()
   .regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
   .meta({ format: 'date-time', description: 'RFC 3339, UTC, milliseconds.' });
+export const environment = typedAs(longEnvironmentName, 'Environment', 'replicated/records.ts');

@@ -3,13 +3,14 @@ import type { ErrorBody } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
-import { count, type FieldSchemas, fieldsOf, timestamp } from './fields.ts';
+import { count, fieldsOf, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
 import { dependencies, errorCode, name } from './registry-schemas/common-fields.ts';
 import { dependencySchemas } from './registry-schemas/dependencies.ts';
 import { history } from './registry-schemas/history.ts';
 import { current, instanceSchemas, watched } from './registry-schemas/instances.ts';
 import { catalog, overview, searchHits } from './registry-schemas/summaries.ts';
+import type { FieldSchemas } from './shapes.ts';
 import { sourceSchemas } from './source-schemas.ts';
 import { tokenSchemas } from './token-schemas.ts';
 
