@@ -1,3 +1,4 @@
+import type { ItemRefusal } from '../../shared/model/responses/sources.ts';
 import type { ReadResponse, ServedOptions } from '../../shared/model/service.ts';
 import { putOfInstance } from '../../shared/model/sources/instance-puts.ts';
 import { ownDatacenter, refusedItemError, sourceError } from '../../shared/model/sources/source-errors.ts';
@@ -8,7 +9,6 @@ import type {
   ValidChange,
 } from '../../shared/model/sources/source-service.ts';
 import {
-  type ItemRefusal,
   maxSourceTextCharacters,
   parseOpenSource,
   parseSourceChange,

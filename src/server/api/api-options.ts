@@ -8,6 +8,7 @@ import type { KeyService } from '../../shared/model/keys/key-service.ts';
 import type { SessionService } from '../../shared/model/keys/session-service.ts';
 import type { LockService } from '../../shared/model/locks/lock-service.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
+import type { Invitation } from '../../shared/model/responses/cluster.ts';
 import type { CallOptions, ClusterService, ServedRegistry } from '../../shared/model/service.ts';
 import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import type { Identity, WorkloadIssuers } from './access/identity.ts';
@@ -15,6 +16,8 @@ import type { AnonymousAdmission } from './access/remote-callers.ts';
 import type { Budget } from './admission/budget.ts';
 import type { ClientTls } from './admission/tls-entrance.ts';
 import type { ApiMetrics } from './metrics/api-metrics.ts';
+
+export type { Invitation } from '../../shared/model/responses/cluster.ts';
 
 /** The options that the REST server and the gRPC server share. */
 export interface ApiOptions {
@@ -120,19 +123,6 @@ export interface InvitationRequest {
   /** The role of the new member. The default is the role of the replaced member, or voter if none is replaced. */
   readonly role?: MemberRole | undefined;
   readonly valid_seconds: number;
-}
-
-export interface Invitation {
-  /** The id names the invitation in lists and in the audit. It is not secret. */
-  readonly id?: string | undefined;
-  readonly token: string;
-  /** The peer address of the member that issued the invitation. */
-  readonly address: string;
-  /** The name that is reserved for the new member. */
-  readonly node: string;
-  readonly expires_at: string;
-  /** The file in which this member has stored the cluster secret, if it created the secret for this invitation. */
-  readonly secret_file?: string | undefined;
 }
 
 export interface ApiLimits {

@@ -1,75 +1,13 @@
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
-import type { CatalogNode } from '../replicated/queries/catalog-queries.ts';
-import type { Environment } from '../replicated/records.ts';
-import type { Verdict } from './verdict.ts';
+import type { DependencyGraph, RelatedService, ServiceNode } from './responses/dependencies.ts';
 
-/** A service in the dependency graph, with the verdict that a member adds. */
-export interface ServiceNode extends CatalogNode {
-  /** Whether the service is up. */
-  readonly verdict?: Verdict | undefined;
-}
-
-export interface DependencyEdge {
-  readonly from: string;
-  readonly to: string;
-}
-
-export interface MissingService {
-  readonly name: string;
-  readonly required_by: readonly string[];
-  /** The verdict tells a service that is up in a peer region from one that has crashed or never ran. */
-  readonly verdict?: Verdict | undefined;
-}
-
-/** A preview with the services that it runs itself. It borrows all other services from its base. */
-export interface Preview {
-  readonly environment: Environment;
-  readonly base: Environment;
-  /** When the oldest of its listed instances registered, or when it lost a service before that. */
-  readonly since: string;
-  /** The counts, the dependencies and the verdicts are those in this preview. */
-  readonly services: readonly ServiceNode[];
-  /** The dependencies that run neither in this preview nor outside the previews. */
-  readonly missing: readonly MissingService[];
-}
-
-/**
- * The graph shows which service depends on which. All lists are sorted by name, so all members return the same graph.
- * Unless the query names an environment, it covers all of them, and `preview-graph.ts` takes the previews apart.
- */
-export interface DependencyGraph {
-  readonly services: readonly ServiceNode[];
-  readonly edges: readonly DependencyEdge[];
-  readonly missing: readonly MissingService[];
-  /**
-   * Each group of services that depend on each other has one entry: a shortest cycle through the service of the group
-   * whose name comes first in the alphabet.
-   */
-  readonly cycles: readonly (readonly string[])[];
-  /**
-   * The services of one inner list can start together, after the services of all earlier lists. Services that form a
-   * cycle are in the same list.
-   */
-  readonly startup_order: readonly (readonly string[])[];
-  /** The field is absent without previews. */
-  readonly previews?: readonly Preview[] | undefined;
-  /** The services that run both in a preview and elsewhere, with their counts and dependencies outside the previews. */
-  readonly outside_previews?: readonly ServiceNode[] | undefined;
-}
+export type * from './responses/dependencies.ts';
 
 /** Asks for the dependencies or the dependents of one service. */
 export interface Relations {
   readonly service: string;
   readonly direction: 'dependencies' | 'dependents';
   readonly transitive: boolean;
-}
-
-/** A direct or indirect dependency or dependent of the service that a query asks about. */
-export interface RelatedService extends Omit<ServiceNode, 'dependencies'> {
-  /** This is false if the two services are related only through other services. */
-  readonly direct: boolean;
-  /** This marks a dependency that the service does not need outside the previews, and that `ready` ignores. */
-  readonly only_for_previews?: boolean | undefined;
 }
 
 const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;

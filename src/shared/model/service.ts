@@ -1,19 +1,20 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { NodeLimit } from '../replicated/access/node-limits.ts';
 import type { ExpectationResult } from '../replicated/expectation.ts';
-import type { CatalogQuery, CatalogSummary, InstanceFilter } from '../replicated/queries/catalog-queries.ts';
+import type { CatalogQuery, InstanceFilter } from '../replicated/queries/catalog-queries.ts';
 import type { Visibility } from '../replicated/queries/visible-filter.ts';
 import type { InstanceRecord, RegistrationResult } from '../replicated/records.ts';
-import type { Finding } from './advice/findings.ts';
 import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
 import type { DependencyGraph, Relations } from './dependencies.ts';
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from './drains/node-drains.ts';
-import type { FigureHistory, MemberFigures } from './figures.ts';
+import type { FigureHistory } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from './overview.ts';
 import type { GroupedWatchQuery, StreamedEvent } from './queries/grouped-watch.ts';
+import type { ClusterStatus, HealthReport } from './responses/cluster.ts';
+import type { ServiceSummary } from './responses/overview.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -23,7 +24,9 @@ import type {
   ResignationResult,
   WatchEvent,
 } from './results.ts';
-import type { Verdict } from './verdict.ts';
+
+export type { ClusterStatus, HealthReport, MemberStatus } from './responses/cluster.ts';
+export type { ServiceSummary } from './responses/overview.ts';
 
 export type Consistency = 'linearizable' | 'stale';
 
@@ -145,12 +148,6 @@ export interface ListQuery extends InstanceFilter {
    * pages stable while instances are added and removed.
    */
   readonly cursor?: string | undefined;
-}
-
-/** The catalog's summary of a service, with the verdict that a member adds. */
-export interface ServiceSummary extends CatalogSummary {
-  /** Whether the service is up. It is absent for the copies of another region. */
-  readonly verdict?: Verdict | undefined;
 }
 
 export interface CatalogPage {
@@ -303,95 +300,6 @@ export interface ServedRegistry extends Omit<RegistryService, 'getInstances'> {
   extendLeases?(leases: readonly DelayedLease[], options?: ServedOptions): Promise<readonly number[]>;
   /** Notes that a heartbeat was refused because of its token. Only a member has this method. */
   noteRefusedHeartbeat?(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void;
-}
-
-export interface MemberStatus {
-  readonly id: string;
-  /** The member's Raft role, or `waiting` until it can take part in a cluster, or `unreachable`. */
-  readonly role: string;
-  /** True if the responding member got a report from this member in the last few seconds, or is this member. */
-  readonly reachable: boolean;
-  /**
-   * The time since the responding member got this member's last report. It is `null` for the responding member itself,
-   * and if no report has arrived.
-   */
-  readonly last_contact_ms: number | null;
-  readonly voter: boolean;
-  /** The intended role: `voter`, `standby` or `replica`. A `voter` that does not vote yet is a learner. */
-  readonly member_role: string;
-  /** The member that this member is going to replace; empty for none. */
-  readonly replaces: string;
-  /** True if an operator has drained the member, and may stop it soon. */
-  readonly drained: boolean;
-  readonly term: number;
-  readonly commit_index: number;
-  readonly applied_index: number;
-  /** How many entries the member is behind the leader's commit index; `null` if that is unknown. */
-  readonly lag: number | null;
-  readonly version: string;
-  readonly uptime_seconds: number;
-  readonly rest_address: string;
-  readonly grpc_address: string;
-  /** The member's load and the facts of its snapshot; `null` if they are unknown. */
-  readonly figures: MemberFigures | null;
-}
-
-export interface ClusterStatus {
-  /**
-   * The time of this status by the leader's clock, like the times in all records. Without a leader, it is by the clock
-   * of the responding member.
-   */
-  readonly at: string;
-  /** The value of the option `cluster-id`. */
-  readonly cluster_id: string;
-  /** A random id that is created when the cluster is founded, and is equal on all members; `null` until then. */
-  readonly cluster_identity: string | null;
-  /** The value of the option `datacenter`, which names this cluster among the regions. */
-  readonly datacenter?: string | undefined;
-  /** What is wrong with the member that responds or with its cluster, and what to do about it; `null` if nothing is. */
-  readonly advice: string | null;
-  /** The contents of `advice` in structured form, with the most urgent finding first. */
-  readonly findings?: readonly Finding[] | undefined;
-  /** Why xDS clients lack the endpoints of services that are up. It is absent if there is no such warning. */
-  readonly xds_omissions?: readonly Finding[] | undefined;
-  /** The member that responds. */
-  readonly node: string;
-  readonly leader: string | null;
-  /** When the current leader was elected; `null` if that is unknown. */
-  readonly leader_since: string | null;
-  readonly term: number;
-  /** How many more voters can fail while the others still have a majority. Voters that are far behind do not count. */
-  readonly failures_tolerated: number;
-  /**
-   * The cluster's feature level. It rises when all members support a higher level. Releases that do not support the
-   * level can no longer take part.
-   */
-  readonly feature_level: number;
-  readonly members: readonly MemberStatus[];
-  /**
-   * Identifies this member's state. `hash` is its SHA-256 in hex, which is equal on all members at the same applied
-   * index.
-   */
-  readonly state: { readonly applied_index: number; readonly revision: number; readonly hash: string | null };
-}
-
-export interface HealthReport {
-  readonly status: 'healthy' | 'unhealthy';
-  /** Why the member is unhealthy, or what an operator should do although it is healthy. */
-  readonly reason?: string | undefined;
-  /** The contents of `reason` in structured form, with the most urgent finding first. */
-  readonly findings?: readonly Finding[] | undefined;
-  readonly version: string;
-  readonly uptime_seconds: number;
-  readonly services_registered: number;
-  readonly services_healthy: number;
-  readonly services_unhealthy: number;
-  readonly services_unknown: number;
-  readonly storage_backend: string;
-  readonly storage_healthy: boolean;
-  readonly node: string;
-  readonly leader: string | null;
-  readonly term: number;
 }
 
 export interface StatusOptions extends CallOptions {

@@ -1,24 +1,10 @@
 /** The interface through which the APIs create and use the invitations of nodes (docs/security.md). */
 
 import type { Enrolment, NodeOffer, StoredNodeInvitation } from '../../replicated/access/node-invitations.ts';
-import type { Rights } from '../../replicated/access/tokens.ts';
+import type { NodeInvitationRecord } from '../responses/access.ts';
 import type { TokenRecord } from './token-service.ts';
 
-export interface NodeInvitationRecord extends Rights {
-  /** The id names the invitation in lists and in the audit. It is not secret. */
-  readonly id: string;
-  readonly nodes: string;
-  readonly uses_left: number;
-  readonly created_by: string;
-  readonly expires_at: string;
-}
-
-export interface CreatedNodeInvitation extends NodeInvitationRecord {
-  /** Only the response that creates the invitation contains this secret text. */
-  readonly invitation: string;
-  /** The host and the REST port of a member. */
-  readonly address: string;
-}
+export type { CreatedNodeInvitation, NodeInvitationRecord } from '../responses/access.ts';
 
 /** The parameters `secrets` are the fingerprints of the member's current cluster secrets. */
 export interface NodeInvitationService {

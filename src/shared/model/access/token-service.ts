@@ -1,51 +1,17 @@
-/** The interface through which the APIs manage access tokens, and the texts that describe rights (docs/access.md). */
-
-import type { ReadGrant } from '../../replicated/access/read-limits.ts';
 import {
-  type identityKinds,
   matchesPattern,
   type Rights,
   type StoredToken,
   type TokenRequest,
   type TokenUpdate,
 } from '../../replicated/access/tokens.ts';
+import type { IdentityRecord, TokenChangeRecord, TokenRecord } from '../responses/access.ts';
+
+export type { CreatedToken, IdentityRecord, TokenChangeRecord, TokenRecord } from '../responses/access.ts';
 
 /** The possible rights of a caller without a token. */
 export const anonymousRights = ['none', 'read', 'write'] as const;
 export type AnonymousRight = (typeof anonymousRights)[number];
-
-export interface TokenRecord extends Rights {
-  readonly name: string;
-  readonly created_at: string;
-  readonly created_by: string;
-  readonly expires_at: string | null;
-  /** The time of the last request with this token. The recorded time can be up to a minute too early. */
-  readonly last_used_at: string | null;
-}
-
-export interface CreatedToken extends TokenRecord {
-  /** The secret of the token. Only the response that creates the token contains it. */
-  readonly token: string;
-}
-
-export interface TokenChangeRecord extends Rights {
-  readonly type: 'created' | 'updated' | 'deleted';
-  readonly name: string;
-  readonly at: string;
-  readonly actor: string;
-}
-
-/** The identity and the rights that a member has determined for a caller. */
-export interface IdentityRecord extends Rights {
-  readonly kind: (typeof identityKinds)[number];
-  /** The rights of a JWT that matches several rules. If present, they replace `write` and `environments`. */
-  readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[] | undefined;
-  /** What a limited JWT may read, rule by rule. If present, it replaces `read_services`. */
-  readonly read_grants?: readonly ReadGrant[] | undefined;
-  /** The name of the token, or the subject of a workload's JWT. */
-  readonly name: string;
-  readonly expires_at: string | null;
-}
 
 /** The APIs of a member use this interface to look up and manage the tokens of the cluster. */
 export interface TokenService {

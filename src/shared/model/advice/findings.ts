@@ -1,17 +1,8 @@
+import type { Finding } from '../responses/cluster.ts';
 import type { ClusterStatus } from '../service.ts';
 import type { FindingCode } from './sentences.ts';
 
-/** Something that is wrong with a member or its cluster. */
-export interface Finding {
-  /**
-   * Identifies the kind of problem. Unlike the message, it stays the same across releases. Later releases add codes.
-   */
-  readonly code: string;
-  /** The members that the finding is about. */
-  readonly members: readonly string[];
-  /** What is wrong, and what to do about it. */
-  readonly message: string;
-}
+export type { Finding } from '../responses/cluster.ts';
 
 /** @param member if given, only findings about this member count */
 export function has(findings: readonly Finding[], code: FindingCode, member?: string): boolean {

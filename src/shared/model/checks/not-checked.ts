@@ -7,6 +7,8 @@ import { type CheckRecord, needsHeartbeats } from '../../replicated/checks/check
 import { agentCheckId, standsForNodes } from '../../replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../replicated/records.ts';
 
+export type { NotChecked } from '../responses/overview.ts';
+
 export const notChecked = 'not checked';
 
 /** Reports use these words for an empty list of dependencies, because a program need not declare what it calls. */
@@ -16,14 +18,6 @@ type KnownCheck = Pick<CheckRecord, 'id' | 'type' | 'of_node'>;
 
 interface Observed<Each extends KnownCheck = KnownCheck> extends Pick<InstanceRecord, 'name' | 'permanent' | 'source'> {
   readonly checks?: readonly Each[] | undefined;
-}
-
-/** The instances outside the previews that serve although nothing checks them. */
-export interface NotChecked {
-  readonly instances: number;
-  /** The list has the first 10 of their services by name. */
-  readonly services: readonly string[];
-  readonly services_total: number;
 }
 
 /** Returns the checks of an instance without the heartbeats of its host agent, and without the checks of its node. */

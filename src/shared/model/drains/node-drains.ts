@@ -1,17 +1,9 @@
 /** The types of the operation that drains all instances of a node together. */
 
-import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
 import type { Registration } from '../../replicated/records.ts';
 import type { ServedOptions } from '../service.ts';
 
-export interface NodeMaintenanceResult {
-  readonly node: string;
-  readonly draining: boolean;
-  /** All instances of the node, including its own, sorted by name and id. */
-  readonly instances: readonly InstanceKey[];
-  /** The revision of the last change of these instances. */
-  readonly revision: number;
-}
+export type { NodeMaintenanceResult } from '../responses/instances.ts';
 
 /** Only a member reads the options that this type adds. */
 export interface NodeMaintenanceOptions extends ServedOptions {

@@ -1,7 +1,10 @@
 /** The interface through which the APIs reach Manifest's own locks (docs/locks.md). */
 
 import type { ClaimRecord, LockKey, LockRecord, LocksQuery } from '../../replicated/locks/locks.ts';
+import type { LocksPage } from '../responses/locks.ts';
 import type { ReadResponse, ServedOptions } from '../service.ts';
+
+export type { LocksPage } from '../responses/locks.ts';
 
 export interface Revocation extends LockKey {
   /** If this is set, the lock is revoked only if its holder has this token. */
@@ -24,13 +27,6 @@ export interface ClaimRequest extends LockKey, ClaimKey {
   readonly ttl?: number | undefined;
   /** If false, a lock that is not free gets no claim, and the result has the state `refused`. The default is true. */
   readonly queue?: boolean | undefined;
-}
-
-/** The locks are sorted by name and environment. */
-export interface LocksPage {
-  readonly locks: readonly LockRecord[];
-  readonly total: number;
-  readonly next: string | null;
 }
 
 /**

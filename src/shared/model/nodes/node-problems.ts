@@ -2,8 +2,11 @@
 
 import { nodeNameOf } from '../../replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../replicated/records.ts';
+import type { NodeProblem } from '../responses/overview.ts';
 import { enrolAgain } from './enrol-again.ts';
 import { hasSilentAgent } from './node-records.ts';
+
+export type { NodeProblem } from '../responses/overview.ts';
 
 /**
  * - `heartbeats`: the agent of the node has stopped sending heartbeats.
@@ -13,23 +16,6 @@ import { hasSilentAgent } from './node-records.ts';
  * - `refused`: the members refuse a service that the agent tries to register.
  */
 export const nodeProblemKinds = ['heartbeats', 'check', 'conflict', 'services', 'refused'] as const;
-
-/** A node that needs attention. */
-export interface NodeProblem {
-  readonly node: string;
-  readonly address: string;
-  /** A later release can add kinds. */
-  readonly kind: (typeof nodeProblemKinds)[number];
-  /** The id of the critical check, for the kind `check`. */
-  readonly check?: string | undefined;
-  /** The address of the other machine, for the kind `conflict`. */
-  readonly claimed_from?: string | undefined;
-  /** What the members refuse, as a clause: services for the kind `refused`, or a token for the kind `heartbeats`. */
-  readonly refusal?: string | undefined;
-  /** The number of services that have lost an instance through this problem. */
-  readonly services: number;
-  readonly since: string;
-}
 
 /** Returns whether one of the overview's `silences` stands for a silent node, so that the node needs no line of its own. */
 export function isPartOfSilence(

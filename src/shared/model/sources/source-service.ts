@@ -2,7 +2,10 @@
 
 import type { InstanceKey } from '../../replicated/queries/catalog-queries.ts';
 import type { SourceChange, SourceInstance, SourceRecord, SourceTimes } from '../../replicated/sources/sources.ts';
+import type { OpenSourceResult, SourceChangeResult } from '../responses/sources.ts';
 import type { ReadResponse, ServedOptions } from '../service.ts';
+
+export type { OpenSourceResult, SourceChangeResult } from '../responses/sources.ts';
 
 export const maxChangeBytes = 512 * 1024;
 
@@ -31,12 +34,6 @@ export interface OpenSourceRequest extends Partial<SourceTimes> {
   readonly distance?: number | undefined;
 }
 
-export interface OpenSourceResult {
-  /** The lease id that all changes must carry. It is absent if another holder has the source, so the caller is a standby. */
-  readonly lease_id?: number | undefined;
-  readonly source: SourceRecord;
-}
-
 declare const validated: unique symbol;
 
 /** A change that has only valid items. Only `parseSourceChange` returns this type. */
@@ -45,12 +42,6 @@ export interface ValidChange extends SourceChange {
   readonly remove: readonly InstanceKey[];
   /** This field exists only for the compiler. */
   readonly [validated]: true;
-}
-
-export interface SourceChangeResult {
-  readonly revision: number;
-  /** The puts that were refused, for example because of a right or a quota. All other items have taken effect. */
-  readonly refused: readonly (InstanceKey & { readonly error: string; readonly message: string })[];
 }
 
 /**

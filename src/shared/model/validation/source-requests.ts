@@ -25,11 +25,11 @@ import {
 import { parseWith } from '../../replicated/validation/validation.ts';
 import { nativeName, nativeNamesOf } from '../consul/native-names.ts';
 import { claimId } from '../locks/lock-requests.ts';
+import type { ItemRefusal } from '../responses/sources.ts';
 import {
   maxChangeBytes,
   maxOmissionCharacters,
   type OpenSourceRequest,
-  type SourceChangeResult,
   type ValidChange,
 } from '../sources/source-service.ts';
 
@@ -41,8 +41,6 @@ export const sourceSeconds = { min: 1, max: 30 * 86_400 } as const;
 
 /** A request with a change may be larger than the change, because its JSON can have spaces and escapes. */
 export const maxChangeRequestBytes = 2 * maxChangeBytes;
-
-export type ItemRefusal = SourceChangeResult['refused'][number];
 
 const notAnObject = { error: 'must be a JSON object' };
 

@@ -1,18 +1,16 @@
 import { z } from 'zod';
-import type { InvitationList, InvitationRecord } from '../../../../shared/model/access/invitations.ts';
-import type { Finding } from '../../../../shared/model/advice/findings.ts';
 import { findingCodes } from '../../../../shared/model/advice/sentences.ts';
-import { byFigure, type FigureHistory, type MemberFigures } from '../../../../shared/model/figures.ts';
+import { byFigure } from '../../../../shared/model/figures.ts';
 import { memberRoles } from '../../../../shared/model/member-role.ts';
-import type { WatcherRecord } from '../../../../shared/model/overview.ts';
-import type { ClusterStatus, HealthReport, MemberStatus } from '../../../../shared/model/service.ts';
-import type { Invitation } from '../../api-options.ts';
 import { invitationRequest } from '../../operator-requests.ts';
-import { count, fieldsOf, timestamp } from './fields.ts';
+import { count, timestamp } from './fields.ts';
+import { shapesOf, typedAs } from './shapes.ts';
+
+const shape = shapesOf('cluster');
 
 const findings = z
   .array(
-    fieldsOf<Finding>()({
+    shape('Finding', 'Something that is wrong with a member or its cluster.', {
       code: z
         .string()
         .describe(
@@ -24,7 +22,7 @@ const findings = z
   )
   .optional();
 
-const healthReport = fieldsOf<HealthReport>()({
+const healthReport = shape('HealthReport', 'Health of a member. The services_ fields count instances.', {
   status: z.enum(['healthy', 'unhealthy']),
   reason: z.string().optional().describe('Why the member is unhealthy, or what the operator should do.'),
   findings: findings.describe('The problems behind reason in structured form, with the most urgent first.'),
@@ -39,7 +37,7 @@ const healthReport = fieldsOf<HealthReport>()({
   node: z.string().describe('The member that sent this response.'),
   leader: z.string().nullable(),
   term: count,
-}).describe('Health of a member. The services_ fields count instances.');
+});
 
 const measured = z.number().min(0).nullable();
 const load = {
@@ -53,36 +51,46 @@ const load = {
   log_entries: measured.describe('Entries in the log on disk.'),
 };
 
-const figures = fieldsOf<MemberFigures>()({
-  ...load,
-  snapshot_at: timestamp.nullable().describe('Time of the last change in the snapshot. null without a snapshot.'),
-  snapshot_bytes: count,
-  snapshot_index: count.describe('Index of the last log entry in the snapshot.'),
-}).describe(
+const figures = shape(
+  'MemberFigures',
   'Load and snapshot of a member. Rates and times cover the last 5 seconds, heartbeats the last 10. Times are the 99th percentile. A value is null if there was nothing to measure.',
+  {
+    ...load,
+    snapshot_at: timestamp.nullable().describe('Time of the last change in the snapshot. null without a snapshot.'),
+    snapshot_bytes: count,
+    snapshot_index: count.describe('Index of the last log entry in the snapshot.'),
+  },
 );
 
-const member = fieldsOf<MemberStatus>()({
+const member = shape('MemberStatus', 'One member, as the responding member sees it.', {
   id: z.string(),
   role: z
     .string()
     .describe(
       'leader, follower, pre-candidate or candidate; waiting: runs, but takes part in no cluster yet; unreachable.',
     ),
-  reachable: z.boolean(),
+  reachable: z
+    .boolean()
+    .describe(
+      'True if the responding member got a report from this member in the last few seconds, or is this member.',
+    ),
   last_contact_ms: count
     .nullable()
     .describe(
       'Time since the responding member last received a report from this member. null for the responding member itself, and if no report has arrived.',
     ),
   voter: z.boolean().describe('Whether the member currently has a vote.'),
-  member_role: z.string().describe('voter; standby: replaces a lost voter; replica: never votes.'),
+  member_role: z
+    .string()
+    .describe(
+      'The intended role. voter: votes, or is a learner until it does; standby: replaces a lost voter; replica: never votes.',
+    ),
   replaces: z.string().describe('The member that this member is waiting to replace. Empty if there is none.'),
   drained: z.boolean().describe('Whether an operator has drained the member, and may stop it soon.'),
   term: count,
   commit_index: count,
   applied_index: count,
-  lag: count.nullable().describe('Number of log entries behind the leader.'),
+  lag: count.nullable().describe('Number of log entries behind the commit index of the leader. null if unknown.'),
   version: z.string(),
   uptime_seconds: count,
   rest_address: z.string(),
@@ -98,16 +106,19 @@ export const clusterSchemas = {
     .required({ status: true, reason: true })
     .describe('A gateway that cannot reach a member returns only status and reason.'),
   Readiness: z.object({ status: z.enum(['alive', 'ready', 'not ready']), reason: z.string().optional() }),
-  ClusterStatus: fieldsOf<ClusterStatus>()({
+  ClusterStatus: shape('ClusterStatus', 'The status of the cluster, as the responding member sees it.', {
     at: timestamp.describe(
       'Time of this response, by the clock of the leader. Without a leader, by that of the member that responds.',
     ),
-    cluster_id: z.string().describe('The configured id of the cluster.'),
+    cluster_id: z.string().describe('The value of the option cluster-id.'),
     cluster_identity: z
       .string()
       .nullable()
       .describe('Random identity of the cluster, equal on all members. null before the cluster is founded.'),
-    datacenter: z.string().optional().describe('The name of this cluster among the regions.'),
+    datacenter: z
+      .string()
+      .optional()
+      .describe('The value of the option datacenter, which names this cluster among the regions.'),
     advice: z
       .string()
       .nullable()
@@ -134,7 +145,6 @@ export const clusterSchemas = {
       revision: count,
       hash: z.string().nullable().describe('SHA-256 of the state. Equal on all members with the same applied index.'),
     }),
-  }).extend({
     agent_environment: z
       .string()
       .optional()
@@ -143,22 +153,32 @@ export const clusterSchemas = {
       ),
   }),
   InvitationRequest: invitationRequest,
-  Invitations: fieldsOf<InvitationList>()({
-    member: z.string().describe('The member that issued these invitations.'),
-    invitations: z
-      .array(
-        fieldsOf<InvitationRecord>()({
-          id: z.string().describe('Names the invitation. It is not secret.'),
-          node: z.string().describe('The name that is reserved for the new member.'),
-          role: z.enum(memberRoles).describe('The role of the new member.'),
-          replaces: z.string().optional().describe('The member that the new member replaces.'),
-          created_by: z.string().describe('The token or the person that created the invitation.'),
-          expires_at: timestamp,
-        }),
-      )
-      .describe('The oldest invitation comes first.'),
-  }),
-  Invitation: fieldsOf<Invitation>()({
+  Invitations: shape(
+    'InvitationList',
+    'The open invitations of one member. No member knows the invitations of the other members.',
+    {
+      member: z.string().describe('The member that issued these invitations.'),
+      invitations: z
+        .array(
+          shape(
+            'InvitationRecord',
+            'An invitation that can still be used. The invitation itself cannot be derived from this record.',
+            {
+              id: z.string().describe('Names the invitation. It is not secret.'),
+              node: z.string().describe('The name that is reserved for the new member.'),
+              role: typedAs(z.enum(memberRoles), 'MemberRole', 'model/member-role.ts').describe(
+                'The role of the new member.',
+              ),
+              replaces: z.string().optional().describe('The member that the new member replaces.'),
+              created_by: z.string().describe('The token or the person that created the invitation.'),
+              expires_at: timestamp,
+            },
+          ),
+        )
+        .describe('The oldest invitation comes first.'),
+    },
+  ),
+  Invitation: shape('Invitation', 'What a new member needs to join the cluster.', {
     id: z.string().optional().describe('Names the invitation when you list or revoke it. It is not secret.'),
     token: z.string().describe('Secret. Second argument of chora-manifest join.'),
     address: z.string().describe('Peer address of the member that issued it. First argument of chora-manifest join.'),
@@ -170,15 +190,18 @@ export const clusterSchemas = {
       .describe('Where the member has stored the cluster secret, if it has just created one.'),
   }),
   Watchers: z.array(
-    fieldsOf<WatcherRecord>()({
+    shape('WatcherRecord', 'A watch, long poll or xDS stream that includes a service.', {
       member: z.string().describe('The member that serves the watch.'),
       client: z.string().describe('IPv4 address, or the first 64 bits of the IPv6 address.'),
       since: timestamp.describe('When the watch or this long poll began.'),
       kind: z.enum(['xds']).optional().describe('Present for a gRPC client that follows the service through xDS.'),
-      agent: z.string().optional().describe('The node id and the gRPC library that an xDS client reports.'),
-    }).describe('A watch, long poll or xDS stream.'),
+      agent: z
+        .string()
+        .optional()
+        .describe('The node id and the gRPC library that an xDS client reports, in at most 200 characters.'),
+    }),
   ),
-  FigureHistory: fieldsOf<FigureHistory>()({
+  FigureHistory: shape('FigureHistory', 'The load of all members during the last two minutes, as time series.', {
     interval_seconds: z.number(),
     to: timestamp.describe('The time at which the newest values were measured.'),
     heartbeats_per_second: z

@@ -1,11 +1,6 @@
 import { z } from 'zod';
 import { longEnvironmentName } from '../../../../shared/replicated/validation/registration-schemas.ts';
-import { type FieldSchemas, typedAs } from './shapes.ts';
-
-/** Builds an object schema, and lets the compiler check that it has exactly the fields of `T`. */
-export function fieldsOf<T>() {
-  return <F extends FieldSchemas<T>>(fields: F) => z.object(fields);
-}
+import { typedAs } from './shapes.ts';
 
 export const count = z.int().min(0);
 export const timestamp = z

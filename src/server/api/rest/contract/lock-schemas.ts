@@ -2,26 +2,38 @@ import { z } from 'zod';
 import { claimBody, revocationBody } from '../../../../shared/model/locks/lock-requests.ts';
 import type { LocksPage } from '../../../../shared/model/locks/lock-service.ts';
 import type { ClaimRecord, LockHolder, LockRecord } from '../../../../shared/replicated/locks/locks.ts';
-import { longEnvironmentName } from '../../../../shared/replicated/validation/registration-schemas.ts';
-import { count, fieldsOf, timestamp } from './fields.ts';
+import { count, environment, timestamp } from './fields.ts';
+import { shapesOf, writtenByHand } from './shapes.ts';
+
+const shape = shapesOf('locks');
 
 const ofLock = {
   name: z.string().describe('Name of the lock.'),
-  environment: longEnvironmentName.optional().describe('Environment of the lock, if it has one.'),
+  environment: environment.optional().describe('Environment of the lock, if it has one.'),
 };
 
 const ttl = count.describe('How many seconds the claim lasts without a renewal.');
 
-const lock = fieldsOf<LockRecord>()({
+const lockHolder = writtenByHand<LockHolder>(
+  'LockHolder',
+  'replicated/locks/locks.ts',
+  'locks',
+)('The client that has a lock.', {
+  owner: z.string().describe('Tells people who has the lock.'),
+  fencing_token: z.int().describe('Fencing token of the grant.'),
+  since: timestamp,
+  ttl,
+  revoked: z.boolean().optional().describe('True if the lock was revoked, and the holder has not released it yet.'),
+  node: z.string().optional().describe('Node with whose token the lock was claimed. Only a list has this field.'),
+});
+
+const lock = writtenByHand<LockRecord>(
+  'LockRecord',
+  'replicated/locks/locks.ts',
+  'locks',
+)('A lock exists only while a client holds it or waits for it.', {
   ...ofLock,
-  holder: fieldsOf<LockHolder>()({
-    owner: z.string().describe('Tells people who has the lock.'),
-    fencing_token: z.int().describe('Fencing token of the grant.'),
-    since: timestamp,
-    ttl,
-    revoked: z.boolean().optional().describe('True if the lock was revoked, and the holder has not released it yet.'),
-    node: z.string().optional().describe('Node with whose token the lock was claimed. Only a list has this field.'),
-  })
+  holder: lockHolder
     .optional()
     .describe('The claim that has the lock. It is absent only in the pause after a restore.'),
   waiting: count.describe('Number of waiting claims.'),
@@ -31,7 +43,11 @@ const lock = fieldsOf<LockRecord>()({
 /** The schemas of the lock endpoints, by their names in the OpenAPI document. */
 export const lockSchemas = {
   ClaimRequest: claimBody,
-  Claim: fieldsOf<ClaimRecord>()({
+  Claim: writtenByHand<ClaimRecord>(
+    'ClaimRecord',
+    'replicated/locks/locks.ts',
+    'locks',
+  )("One client's request for a lock.", {
     ...ofLock,
     state: z
       .enum(['waiting', 'held', 'revoked', 'refused'])
@@ -53,7 +69,7 @@ export const lockSchemas = {
   ReleaseResult: z.object({ released: z.boolean().describe('False if the claim had ended already.') }),
   Revocation: revocationBody,
   Lock: lock,
-  Locks: fieldsOf<LocksPage>()({
+  Locks: shape('LocksPage', 'One page of the locks.', {
     locks: z.array(lock).describe('One page of locks, sorted by name and environment.'),
     total: count.describe('Number of matching locks on all pages.'),
     next: z.string().nullable().describe('The value of cursor for the next page. null on the last page.'),

@@ -3,12 +3,12 @@ import type { ErrorBody } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
-import { count, fieldsOf, timestamp } from './fields.ts';
+import { count, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
-import { dependencies, errorCode, name } from './registry-schemas/common-fields.ts';
+import { dependencies, errorCode } from './registry-schemas/common-fields.ts';
 import { dependencySchemas } from './registry-schemas/dependencies.ts';
 import { history } from './registry-schemas/history.ts';
-import { current, instanceSchemas, watched } from './registry-schemas/instances.ts';
+import { copyAge, current, instanceSchemas, statusGroup, watched } from './registry-schemas/instances.ts';
 import { catalog, overview, searchHits } from './registry-schemas/summaries.ts';
 import type { FieldSchemas } from './shapes.ts';
 import { sourceSchemas } from './source-schemas.ts';
@@ -34,21 +34,14 @@ export const schemas = {
   Catalog: catalog,
   CurrentInstance: current,
   WatchedInstance: watched,
-  StatusGroup: current
-    .pick({ name: true, status: true, presumed: true, in_grace: true })
-    .extend({
-      ids: z.array(z.string()),
-      revisions: z.array(count),
-      last_heartbeats_ms: z.array(count).describe('Milliseconds since the Unix epoch.'),
-    })
-    .describe('Instances of one service that got the same status. The lists have one entry for each change.'),
+  StatusGroup: statusGroup,
   History: history,
   SearchHits: searchHits,
   Position: z
     .object({
       revision: count,
       copy_ages: z
-        .array(z.object({ datacenter: name, age: z.number() }))
+        .array(copyAge)
         .optional()
         .describe(
           'For each other region that the watch covers: the seconds since its copy was last known to equal it.',
@@ -70,10 +63,12 @@ export const schemas = {
   ...lockSchemas,
   ...sourceSchemas,
   PrometheusTargets: z.array(
-    fieldsOf<TargetGroup>()({
-      targets: z.array(z.string()).describe('host:port'),
-      labels: z.record(z.string(), z.string()),
-    }).describe('One instance.'),
+    z
+      .object({
+        targets: z.array(z.string()).describe('host:port'),
+        labels: z.record(z.string(), z.string()),
+      } satisfies FieldSchemas<TargetGroup>)
+      .describe('One instance.'),
   ),
   Description: z.record(z.string(), z.unknown()).describe('An OpenAPI 3.1 document.'),
   Text: z.string(),

@@ -21,15 +21,16 @@ export interface Shape {
   readonly base?: z.ZodObject | undefined;
 }
 
-/** The registry also finds the copies that `describe` makes of a schema. */
-const registry = z.registry<{ readonly find: () => Shape }>();
+const shapes = new WeakMap<z.core.$ZodType, Shape>();
 
+/** Also finds the shape for the copies that `describe` makes of its schema. */
 export function findShape(schema: z.core.$ZodType): Shape | undefined {
-  return registry.get(schema)?.find();
+  const { parent } = schema._zod;
+  return shapes.get(schema) ?? (parent && findShape(parent));
 }
 
 function register<Schema extends z.ZodType>(shape: Shape & { readonly schema: Schema }): Schema {
-  registry.add(shape.schema, { find: () => shape });
+  shapes.set(shape.schema, shape);
   return shape.schema;
 }
 
@@ -38,7 +39,7 @@ export const generatedFolder = 'model/responses';
 /** Returns the function that declares the generated types of one subject. */
 export function shapesOf(subject: string) {
   /** @param base the shape whose fields this one inherits */
-  return <Fields extends z.ZodRawShape>(name: string, description: string, fields: Fields, base?: z.ZodObject) => {
+  return (name: string, description: string, fields: z.ZodRawShape, base?: z.ZodObject): z.ZodObject => {
     const schema = z.object({ ...base?.shape, ...fields }).describe(description);
     return register({ name, file: `${generatedFolder}/${subject}.ts`, subject, schema, base });
   };

@@ -2,15 +2,21 @@ import { z } from 'zod';
 import type { OpenSourceResult, SourceChangeResult } from '../../../../shared/model/sources/source-service.ts';
 import {
   changeBodyWith,
-  type ItemRefusal,
   openingBody,
   sourceInstance,
   sourceRemoval,
 } from '../../../../shared/model/validation/source-requests.ts';
 import type { SourceRecord } from '../../../../shared/replicated/sources/sources.ts';
-import { count, fieldsOf, timestamp } from './fields.ts';
+import { count, timestamp } from './fields.ts';
+import { shapesOf, writtenByHand } from './shapes.ts';
 
-const source = fieldsOf<SourceRecord>()({
+const shape = shapesOf('sources');
+
+const source = writtenByHand<SourceRecord>(
+  'SourceRecord',
+  'replicated/sources/sources.ts',
+  'sources',
+)('Another system that owns instances.', {
   name: z.string().describe('Name of the source.'),
   kind: z.string().describe('The kind of system that owns the instances, such as kubernetes or consul.'),
   origin: z.string().optional().describe('Identifies the owning system.'),
@@ -42,28 +48,34 @@ const source = fieldsOf<SourceRecord>()({
   remove_after: count.describe('Age in seconds at which the source and its instances are removed.'),
 });
 
-const refusal = fieldsOf<ItemRefusal>()({
-  name: z.string().describe('Name of the service.'),
-  id: z.string().describe('Id of the instance.'),
-  error: z.string().describe('The error code, such as validation_error or forbidden.'),
-  message: z.string().describe('The cause and the fix.'),
-});
+const refusal = shape(
+  'ItemRefusal',
+  'An item of a change that was refused, for example because of a right or a quota.',
+  {
+    name: z.string().describe('Name of the service.'),
+    id: z.string().describe('Id of the instance.'),
+    error: z.string().describe('The error code, such as validation_error or forbidden.'),
+    message: z.string().describe('The cause and the fix.'),
+  },
+);
 
 /** The schemas of the source endpoints, by their names in the OpenAPI document. */
 export const sourceSchemas = {
   Source: source,
   SourceOpening: openingBody,
-  OpenedSource: fieldsOf<OpenSourceResult>()({
+  OpenedSource: shape('OpenSourceResult', 'The result of opening a source.', {
     lease_id: z
       .int()
       .optional()
-      .describe('The lease for your changes. It is absent if another process holds the source.'),
+      .describe(
+        'The lease that all your changes must carry. It is absent if another process holds the source, so you are a standby.',
+      ),
     source,
   }),
   SourceChange: changeBodyWith(sourceInstance, sourceRemoval),
-  SourceChangeResult: fieldsOf<SourceChangeResult>()({
+  SourceChangeResult: shape('SourceChangeResult', 'The result of a change of a source.', {
     revision: count.describe('Revision of the registry after the change.'),
-    refused: z.array(refusal).describe('The items that had no effect.'),
+    refused: z.array(refusal).describe('The items that had no effect. All other items have taken effect.'),
   }),
   SourceDeletion: z.object({ removed: count.describe('Number of instances that were removed.') }),
   Sources: z.object({ sources: z.array(source).describe('All sources, sorted by name.') }),
