@@ -43,7 +43,9 @@ FROM ${NODE_IMAGE}
 LABEL org.opencontainers.image.title="chora-manifest" \
       org.opencontainers.image.description="A strongly consistent service registry" \
       org.opencontainers.image.licenses="MIT"
+# With fewer arenas, the threads of a process share their free memory.
 ENV NODE_ENV=production \
+    MALLOC_ARENA_MAX=2 \
     MANIFEST_HOST=0.0.0.0 \
     MANIFEST_DATA_DIR=/var/lib/manifest
 WORKDIR /app

@@ -18,12 +18,6 @@ if (!existsSync(bundle)) {
   process.exit(1);
 }
 
-// These commands run a member.
-if (['serve', 'join'].includes(process.argv[2])) {
-  const { restartWithMemberSettings } = await import('../dist/shared/base/runtime/member-process.js');
-  restartWithMemberSettings();
-}
-
 // Only a clone has the unbundled modules and the packages that they import.
 const neededUnbundled = ['../dist/cli/main.unbundled.js', '../node_modules/commander'];
 const isClone = () => neededUnbundled.every((path) => existsSync(new URL(path, import.meta.url)));

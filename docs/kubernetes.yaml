@@ -144,6 +144,9 @@ spec:
               value: /run/manifest/cluster-secret
             - name: MANIFEST_AUTH_TOKEN_FILE
               value: /run/manifest/token
+            # With fewer arenas, the member's threads share their free memory.
+            - name: MALLOC_ARENA_MAX
+              value: "2"
             # The heap gets three quarters of the memory limit.
             - name: NODE_OPTIONS
               value: --max-old-space-size=1536

@@ -61,17 +61,39 @@ test.each(units)('the package creates the user of %s.service, and a purge names 
   expect(unit).toContain(`\nEnvironmentFile=-/etc/default/${name}\n`);
 });
 
-test.runIf(process.platform === 'linux')('the launcher works through a link, and with an empty PATH', () => {
+/** Installs the launcher with a program that prints an expression as JSON, and returns a link to the launcher. */
+function installLauncher(expression: string): { readonly prefix: string; readonly link: string } {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'manifest launcher ')));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const prefix = join(folder, 'prefix');
   writeInto(prefix, 'bin/chora-manifest', read('scripts/release/linux/launcher.sh'), 0o755);
   writeInto(prefix, `${programFolder}/runtime/bin/.keep`, '');
   symlinkSync(process.execPath, join(prefix, runtimeProgram));
-  const program = "console.log(JSON.stringify([process.argv.slice(2), process.env.PATH, process.env['a.b']]))";
-  writeInto(prefix, `${programFolder}/bin/chora-manifest.js`, program);
+  writeInto(prefix, `${programFolder}/bin/chora-manifest.js`, `console.log(JSON.stringify(${expression}))`);
   symlinkSync('prefix/bin/chora-manifest', join(folder, 'link'));
+  return { prefix, link: join(folder, 'link') };
+}
 
-  const output = execFileSync(join(folder, 'link'), ['two words', ''], { env: { PATH: '', 'a.b': 'kept' } });
+test.runIf(process.platform === 'linux')('the launcher works through a link, and with an empty PATH', () => {
+  const { prefix, link } = installLauncher("[process.argv.slice(2), process.env.PATH, process.env['a.b']]");
+  const output = execFileSync(link, ['two words', ''], { env: { PATH: '', 'a.b': 'kept' } });
   expect(JSON.parse(`${output}`)).toEqual([['two words', ''], join(prefix, 'bin'), 'kept']);
+});
+
+test.runIf(process.platform === 'linux').each([
+  ['serve', {}, '2'],
+  ['join', {}, '2'],
+  ['serve', { MALLOC_ARENA_MAX: '8' }, '8'],
+  ['register', {}, null],
+])('the launcher starts %s with the variables %j and the limit of arenas %j', (command, env, expected) => {
+  const { link } = installLauncher('process.env.MALLOC_ARENA_MAX ?? null');
+  expect(JSON.parse(`${execFileSync(link, [command], { env })}`)).toBe(expected);
+});
+
+test.each([
+  ['deploy/linux/manifest.service', /^Environment=MALLOC_ARENA_MAX=2$/m],
+  ['Dockerfile', /^ENV (.*\\\n)*\s*MALLOC_ARENA_MAX=2\b/m],
+  ['docs/kubernetes.yaml', /- name: MALLOC_ARENA_MAX\s+value: "2"/],
+])('%s limits the arenas of a member', (file, setting) => {
+  expect(read(file)).toMatch(setting);
 });

@@ -5,6 +5,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { memberVariables } from '../../src/shared/base/runtime/member-variables.ts';
 import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { v8Flags } from './v8-flags.ts';
 import { waitFor } from './wait-for.ts';
@@ -147,6 +148,7 @@ export class Cluster {
     const child = spawn(this.#node, [...(isTuned ? memberFlags : []), release, 'serve'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
+        ...memberVariables,
         PATH: process.env.PATH ?? '',
         MANIFEST_NODE_ID: member.id,
         MANIFEST_CLUSTER_ID: 'test',

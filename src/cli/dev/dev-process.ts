@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { memberSettings } from '../../shared/base/runtime/member-process.ts';
+import { memberVariables } from '../../shared/base/runtime/member-variables.ts';
 import { printable } from '../terminal/output.ts';
 import { exitWithParentFlag, within } from '../terminal/stop-signals.ts';
 import { environmentOfMembers, type PlannedMember, type PlannedProcess, restartDelayMs } from './dev-plan.ts';
@@ -42,11 +42,9 @@ export class DevProcess<Plan extends PlannedProcess = PlannedProcess> {
   start(): void {
     const startedMs = performance.now();
     const log = openSync(this.plan.logFile, 'a');
-    // A child cannot start again with these settings, because it would lose its channel to this process.
-    const variables = memberSettings();
     const child = spawn(process.execPath, [program, ...this.plan.commandLine, exitWithParentFlag], {
       stdio: ['ignore', log, log, 'ipc'],
-      env: { ...environmentOfMembers(process.env), ...variables },
+      env: { ...memberVariables, ...environmentOfMembers(process.env) },
       // The child gets its own process group, so that Ctrl+C reaches only `dev`, which then stops its children.
       detached: true,
     });

@@ -12,6 +12,7 @@ import { readGuardedFile } from '../../server/config/saved-file.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
 import { anonymousOf, ownUrlOf, schemeOf } from '../../server/config/security.ts';
 import { movingAway, optionsFileIn } from '../../server/member-files.ts';
+import { memberVariables } from '../../shared/base/runtime/member-variables.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { has } from '../../shared/model/advice/findings.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
@@ -131,7 +132,8 @@ export class InstalledMember implements OptionsFile {
       service.systemctl(verb);
     } else if (!(await status().catch(() => null))) {
       io.writeError(`The files are ready, but no systemd unit can run ${options.nodeId} here. Start it with:\n\n`);
-      io.write(commandLine(service.command(['serve', '--config', config])));
+      const assignments = Object.entries(memberVariables).map(([name, value]) => `${name}=${value}`);
+      io.write(commandLine(service.command(['serve', '--config', config], assignments)));
       return null;
     }
     const joined = await service.waitFor(

@@ -57,6 +57,11 @@
 - name: MANIFEST_JWT_ISSUERS
   valueFrom: { configMapKeyRef: { name: {{ quote $name }}, key: jwt-issuers } }
 {{- end }}
+{{- if not (hasKey ($members.env | default dict) "MALLOC_ARENA_MAX") }}
+# With fewer arenas, the member's threads share their free memory.
+- name: MALLOC_ARENA_MAX
+  value: "2"
+{{- end }}
 # The heap gets three quarters of the memory limit.
 - name: NODE_OPTIONS
   value: {{ include "chora-manifest.heapOption" (list . "members") }}

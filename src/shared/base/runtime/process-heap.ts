@@ -4,7 +4,7 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 
 const mebibyte = 1024 * 1024;
 
-export const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
+const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
 
 /** New objects fill one semi-space of the young generation. Up to Node.js 22, it grows to at most this size. */
 const usualSemiSpaceBytes = 16 * mebibyte;
