@@ -36,13 +36,13 @@ function register(content: string | Buffer) {
   return cli('register', '--file', file);
 }
 
-test('register reads UTF-16, and rejects Latin-1', async () => {
+test('register reads UTF-8 with a byte order mark, and refuses Latin-1', async () => {
   const text = JSON.stringify({ ...web, metadata: { owner: 'Büro' } });
   expect(await register(Buffer.from(text, 'latin1'))).toMatchObject({
     code: 2,
     err: expect.stringContaining('save it as UTF-8'),
   });
-  expect((await register(Buffer.from(`\uFEFF${text}`, 'utf16le'))).code).toBe(0);
+  expect((await register(Buffer.from(`\uFEFF${text}`))).code).toBe(0);
   expect(JSON.parse((await cli('get', 'web/a', '-o', 'json')).out).metadata).toEqual({ owner: 'Büro' });
 });
 
@@ -120,7 +120,7 @@ test.each(clients)('the %s client reads MANIFEST_AUTH_TOKEN_FILE for each reques
   onTestFinished(() => client.close());
   writeFileSync(file, 'wrong');
   await expect(client.register(web)).rejects.toMatchObject({ code: 'unauthorized' });
-  writeFileSync(file, Buffer.from(`\uFEFF# from the vault\r\n${token}\r\nnext\r\n`, 'utf16le'));
+  writeFileSync(file, Buffer.from(`\uFEFF# from the vault\r\n${token}\r\nnext\r\n`));
   expect((await client.register(web)).id).toBe('a');
   rmSync(file);
   expect((await client.register(web)).id).toBe('a');

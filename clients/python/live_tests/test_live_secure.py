@@ -61,7 +61,7 @@ class Secured(unittest.TestCase):
         path.write_text(other)
         with ManifestClient(urls()[0], ADMIN, retries=0, discover=False, ca_file=path) as client:
             self.assertFalse(works(client))
-            path.write_text(CA.read_text(), encoding="utf-16")
+            path.write_text(CA.read_text(), encoding="utf-8-sig")
             await_that(lambda: works(client), "the new CA is trusted")
             path.write_text(other)
             await_that(lambda: not works(client), "the removed CA is no longer trusted")

@@ -27,7 +27,7 @@ class TokenInFile(unittest.TestCase):
         return self.client.register("web", "1.0.0", {"CLI": "web"}, instance_id="a")
 
     def test_is_read_for_each_request_and_kept_while_the_file_is_missing(self) -> None:
-        for encoding in ["utf-8", "utf-8-sig", "utf-16"]:
+        for encoding in ["utf-8", "utf-8-sig"]:
             self.file.write_text("wrong")
             self.assertRaises(UnauthorizedError, self.register)
             self.file.write_bytes("# from the vault\r\nright\r\nnext\r\n".encode(encoding))
@@ -42,7 +42,8 @@ class TokenInFile(unittest.TestCase):
             self.register()
 
     def test_a_file_that_cannot_be_used_causes_a_warning(self) -> None:
-        for content, cause in [(None, "cannot be read"), (b"\xfc", "UTF-8"), (b"", "no token"), (b'"right"', "quotes")]:
+        utf16 = ("right".encode("utf-16"), "save it as UTF-8 (in PowerShell: Set-Content -Encoding utf8)")
+        for content, cause in [(None, "cannot be read"), utf16, (b"", "no token"), (b'"right"', "quotes")]:
             if content is not None:
                 self.file.write_bytes(content)
             with self.assertLogs("chora_manifest_client", "WARNING") as logs:

@@ -1,8 +1,8 @@
+import { type Node, parseTree } from 'jsonc-parser';
 import { isObject } from '../../shared/base/is-object.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { parseJsonText } from '../../shared/base/text/json-text.ts';
+import { checkJsonText, type RepeatedKey } from '../../shared/base/text/json-text.ts';
 import { printable } from '../../shared/base/text/printable.ts';
-import { placeIn } from '../../shared/base/text/saved-text.ts';
 import { type Mistake, plain, refuseWrongBlocks, type Written } from '../../shared/consul/file-definitions.ts';
 import { type HclDocument, hclLimits, parseHcl } from '../../shared/consul/hcl/parser.ts';
 import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
@@ -21,8 +21,7 @@ type Positions = Pick<HclDocument, 'keys'> & { readonly blocks: ReadonlyMap<unkn
 
 interface Parsed extends Positions {
   readonly root: Written;
-  /** The keys that replace an earlier value of the same object. */
-  readonly repeated?: readonly (readonly [key: string, position: number])[];
+  readonly repeated?: readonly RepeatedKey[];
 }
 
 /** @param text the result of `decodeSavedText` @throws ConfigError */
@@ -69,45 +68,22 @@ export function inFile<T>(file: string, parse: () => T): T {
 /** JSON has the same limits as HCL. An empty file has no settings, as in Consul. */
 function parseJson(text: string): Parsed {
   if (text.length > hclLimits.characters) throw new Error(tooLarge);
-  try {
-    JSON.parse(text.trim() === '' ? '{}' : text);
-  } catch {
-    // This throws the error that names the place and the likely cause.
-    parseJsonText(text, () => {});
-  }
-  const tokens = text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]]|[^\s{}[\]:,]+/g);
-  const next = (): RegExpExecArray | undefined => tokens.next().value;
+  const repeated = text.trim() === '' ? [] : checkJsonText(text, hclLimits.nesting);
   const blocks = new Map<unknown, { position: number }>();
   const keys = new Map<unknown, Map<string, number>>();
-  const repeated: [string, number][] = [];
 
-  function valueAt(token: RegExpExecArray | undefined, depth: number): unknown {
-    if (!token) return {};
-    if (token[0] !== '{' && token[0] !== '[') return JSON.parse(token[0]);
-    if (depth > hclLimits.nesting) {
-      throw new Error(
-        `${placeIn(text, token.index)}: objects and lists can nest at most ${hclLimits.nesting} levels deep`,
-      );
-    }
-    if (token[0] === '[') {
-      const values: unknown[] = [];
-      for (let each = next(); each && each[0] !== ']'; each = next()) values.push(valueAt(each, depth + 1));
-      return values;
-    }
-    const [entries, positions] = [new Map<string, unknown>(), new Map<string, number>()];
-    for (let each = next(); each && each[0] !== '}'; each = next()) {
-      const key: string = JSON.parse(each[0]);
-      if (entries.has(key)) repeated.push([key, each.index]);
-      entries.set(key, valueAt(next(), depth + 1));
-      positions.set(key, each.index);
-    }
-    const object = Object.fromEntries(entries);
-    blocks.set(object, { position: token.index });
-    keys.set(object, positions);
+  function convert({ type, value, offset, children = [] }: Node): unknown {
+    if (type === 'array') return children.map(convert);
+    if (type !== 'object') return value;
+    const properties = children.map((property) => property.children as [key: Node, value: Node]);
+    const object = Object.fromEntries(properties.map(([key, content]) => [key.value, convert(content)]));
+    blocks.set(object, { position: offset });
+    keys.set(object, new Map(properties.map(([key]) => [key.value, key.offset])));
     return object;
   }
 
-  const root = valueAt(next(), 0) ?? {};
+  const tree = parseTree(text);
+  const root = (tree && convert(tree)) ?? {};
   if (isObject(root)) return { root, blocks, keys, repeated };
   throw new Error('line 1: the file must have one JSON object, such as {"services": [...]}');
 }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { expiryWarning } from '../../client/calls/expiry-warnings.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { decodePemText } from '../../shared/base/text/pem-text.ts';
 import { splitCertificates } from '../../shared/base/trust.ts';
 import { listenAddresses } from './addresses.ts';
 import { type AgentConfig, type AgentTls, ConfigError, type Remark } from './agent-config.ts';
@@ -115,10 +116,11 @@ function certificatesAt(path: string): string {
 }
 
 /** A directory stands for all files below it. A pipe is skipped, because reading it could wait for ever. */
-function textAt(path: string): string {
+function textAt(path: string, decode = decodePemText): string {
   const found = statSync(path);
-  if (!found.isDirectory()) return found.isFile() ? readFileSync(path, 'utf8') : '';
+  if (!found.isDirectory()) return found.isFile() ? decode(readFileSync(path)) : '';
+  // A directory can also have files of other formats, such as a key store.
   return readdirSync(path)
-    .map((name) => textAt(join(path, name)))
+    .map((name) => textAt(join(path, name), String))
     .join('\n');
 }

@@ -1,7 +1,8 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { FoundMembers } from '../../client/calls/members.ts';
+import { replaceFile } from '../../shared/base/runtime/replace-file.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { AgentLog } from '../agent-log.ts';
 
@@ -42,10 +43,8 @@ export class FoundMembersFile {
     const text = JSON.stringify({ urls: this.#urls, found });
     if (text === this.#text || (this.#text === '' && found.members.length === 0)) return;
     this.#text = text;
-    const temporary = `${this.#path}.new`;
     this.saved = this.saved
-      .then(() => writeFile(temporary, text, { mode: 0o600 }))
-      .then(() => rename(temporary, this.#path))
+      .then(() => replaceFile(this.#path, text))
       .catch((error: unknown) => this.#log.warn({ cause: errorText(error) }, 'cannot save the list of members'));
   }
 }

@@ -1,6 +1,8 @@
-import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { inGroups } from '../../shared/base/lazy-list.ts';
+import { replaceFile } from '../../shared/base/runtime/replace-file.ts';
 import type { LookupEnvironment } from '../host-environment.ts';
 import type { Answer } from './questions.ts';
 
@@ -64,19 +66,13 @@ export async function writeAnswers(
     head.writeUInt32BE(body.length > 0 ? crc32(body, checksum) : checksum);
     return [head, body];
   });
-  const temporary = `${file}.new`;
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
-  await rm(temporary, { force: true });
-  const handle = await open(temporary, 'wx', 0o600);
-  try {
-    const all = [signature, ...parts];
-    const { bytesWritten } = await handle.writev(all);
-    if (bytesWritten < all.reduce((sum, { length }) => sum + length, 0)) throw new Error('the disk is full');
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  await rename(temporary, file);
+  await replaceFile(file, inBlocks([signature, ...parts]));
+}
+
+/** Joins small buffers, because each write is a system call, and one buffer for the whole file would double the memory. */
+function* inBlocks(parts: readonly Buffer[]): Iterable<Buffer> {
+  for (const group of inGroups(parts, 64)) yield Buffer.concat(group);
 }
 
 /** A small buffer is usually a part of a larger one, which it would keep in memory. */

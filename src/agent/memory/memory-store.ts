@@ -1,4 +1,5 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
+import { replaceFile } from '../../shared/base/runtime/replace-file.ts';
 import type { ClientPartition } from '../../shared/model/client-partition.ts';
 import type { LookupEnvironment } from '../host-environment.ts';
 import { parseObject } from '../json.ts';
@@ -26,9 +27,6 @@ export function memoryStoreAt(file: string, environment: LookupEnvironment | und
       const { fromMs, untilMs } = parseObject(await readFile(cutFile).catch(() => ''));
       return typeof fromMs === 'number' && typeof untilMs === 'number' ? { fromMs, untilMs } : null;
     },
-    async writeCut(cut) {
-      await writeFile(`${cutFile}.new`, JSON.stringify(cut), { mode: 0o600 });
-      await rename(`${cutFile}.new`, cutFile);
-    },
+    writeCut: (cut) => replaceFile(cutFile, JSON.stringify(cut)),
   };
 }

@@ -31,7 +31,7 @@ export interface AgentResponse {
 }
 
 export function parseBody({ body }: AgentRequest): unknown {
-  const value = readJson(body.toString().replace(/^\ufeff/, ''));
+  const value = readJson(new TextDecoder().decode(body));
   if (value === undefined) throw invalid('Request decode failed: the body is not valid JSON.');
   return value;
 }

@@ -1,8 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdir, open, readFile, rename, stat, utimes } from 'node:fs/promises';
+import { mkdir, readFile, rename, stat, utimes } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join, resolve } from 'node:path';
-import { syncDirectory } from '../../shared/base/runtime/sync-directory.ts';
+import { replaceFile } from '../../shared/base/runtime/replace-file.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { NodeClaim } from '../../shared/replicated/nodes/hosted-checks.ts';
 import type { SavedResult } from './check-runner.ts';
@@ -165,17 +165,8 @@ export class DiskStore implements Store {
     this.#canConfirm = false;
     const boot: Boot = { id: this.#bootId, uptimeSeconds: uptime(), directory: this.#directoryId };
     const content = JSON.stringify({ format, boot, saved });
-    const temporary = `${this.#path}.new`;
-    const file = await open(temporary, 'w', 0o600);
-    try {
-      await file.writeFile(`{"sha256":"${checksumOf(content)}","content":${content}}\n`);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(temporary, this.#path);
+    await replaceFile(this.#path, `{"sha256":"${checksumOf(content)}","content":${content}}\n`);
     this.#canConfirm = true;
-    await syncDirectory(this.#directory);
   }
 
   async close(): Promise<void> {

@@ -106,11 +106,12 @@ it.each([
   ['a.json', json],
   ['a.hcl', json],
 ])('reads %s as editors on all systems save it', async (name, text) => {
-  const utf16 = Buffer.from(`\uFEFF${text}`, 'utf16le');
   const otherCase = text.replace('service', 'Service').replace('port', 'PORT');
-  for (const saved of [`\uFEFF${text}`, text.replaceAll('\n', '\r\n'), utf16, Buffer.from(utf16).swap16(), otherCase]) {
+  for (const saved of [`\uFEFF${text}`, text.replaceAll('\n', '\r\n'), otherCase]) {
     expect((await configOf({ [name]: saved })).services).toMatchObject([{ name: 'größe', line: 2 }]);
   }
+  const utf16 = Buffer.from(`\uFEFF${text}`, 'utf16le');
+  await expect(configOf({ [name]: utf16 })).rejects.toThrow(`${name}: the file is not UTF-8; save it as UTF-8`);
 });
 
 it('skips stray files, follows symbolic links, and reads a file only once', async () => {

@@ -18,7 +18,7 @@ function saved(content: string | Buffer): string {
 test.each([
   ['only the invitation', [address], invitation],
   ['a byte order mark and CRLF', [address], `\ufeff${invitation}\r\n`],
-  ['UTF-16', [], Buffer.from(`\ufeff${command}\r\n`, 'utf16le')],
+  ['the command and a byte order mark', [], Buffer.from(`\ufeff${command}\r\n`)],
   ['the whole output', [], `Run this:\n\n${command}\n\nKeep it secret.\n`],
   ['another address than the argument', [address], `chora-manifest join 10.0.0.1:8503 ${invitation}`],
 ])('reads a file with %s', (_title, args, content) => {

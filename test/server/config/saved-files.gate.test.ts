@@ -26,8 +26,6 @@ test.each<[string, (text: string) => string | Buffer]>([
   ['a byte order mark', (text) => `\uFEFF${text}`],
   ['CRLF', (text) => text.replaceAll('\n', '\r\n')],
   ['CR', (text) => text.replaceAll('\n', '\r')],
-  ['UTF-16LE', (text) => utf16(text.replaceAll('\n', '\r\n'))],
-  ['UTF-16BE', (text) => utf16(text).swap16()],
 ])('reads files with %s', (_, save) => {
   for (const text of ['{\n"data-dir": "/büro",\n"rest-port": 9500\n}\n', 'data-dir: /büro\nrest-port: 9500\n']) {
     expect(ofConfig(save(text))).toMatchObject({ dataDir: '/büro', restPort: 9500 });
@@ -35,16 +33,26 @@ test.each<[string, (text: string) => string | Buffer]>([
   expect(ofTokenFile(save('old\nnew\n')).authTokens).toEqual(['old', 'new']);
 });
 
+test.each([
+  ['UTF-16LE', utf16('{}')],
+  ['UTF-16BE', utf16('{}').swap16()],
+  ['UTF-16 without a byte order mark', Buffer.from('{}', 'utf16le')],
+  ['Latin-1', Buffer.from('{"data-dir": "/büro"}', 'latin1')],
+])('refuses files in %s, and names the fix', (_, content) => {
+  const message = 'the file is not UTF-8; save it as UTF-8 (in PowerShell: Set-Content -Encoding utf8)';
+  expect(() => ofConfig(content)).toThrow(message);
+  expect(() => ofTokenFile(content)).toThrow(message);
+});
+
 describe('a config file', () => {
   test.each<[string | Buffer, string]>([
-    [Buffer.from('{\n"data-dir": "/b\xfcro"}', 'latin1'), 'not valid UTF-8 at line 2, column 16; save it as UTF-8'],
-    [Buffer.from('{}', 'utf16le'), 'UTF-16 without a byte order mark'],
     [' \n', 'the file is empty'],
     ['# nothing\n', 'only comments'],
     ['{\n"join": true\n"auth-token": "hush"}', 'look for missing quotes and commas (line 3, column 1)'],
     ['{"auth-token": "hush",\n}', 'remove the comma before the closing bracket (line 2, column 1)'],
     ['// hush\n{}', 'JSON has no comments (line 1, column 1)'],
     ['{“auth-token”: “hush”}', 'straight double quotes'],
+    [`{"peers": ${'['.repeat(100)}${'{"a":['.repeat(400)}`, 'nested too deeply'],
     ['{"data-dir": "C:\\data"}', 'write each backslash twice'],
     ['{"auth-token": 12345678901234567890123}', 'put it in quotes'],
     ['join: false\nauth-token: hush: x\n', 'not valid YAML at line 2'],

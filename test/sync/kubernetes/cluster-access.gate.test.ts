@@ -47,7 +47,7 @@ function refusalOf(flags: AccessFlags, env = {}): string {
 test.each([
   ['YAML', stringify(config())],
   ['JSON with tabs', JSON.stringify(config(), null, '\t')],
-  ['UTF-16 with CRLF', Buffer.from(`\uFEFF${stringify(config()).replaceAll('\n', '\r\n')}`, 'utf16le')],
+  ['YAML with a byte order mark and CRLF', Buffer.from(`\uFEFF${stringify(config()).replaceAll('\n', '\r\n')}`)],
   ['YAML that ends with a document marker', `---\n${stringify(config())}---\n`],
 ])('reads ~/.kube/config as %s', (_, content) => {
   save('.kube/config', content);

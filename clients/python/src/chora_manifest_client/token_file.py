@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
+import contextlib
 import logging
 import os
 import re
@@ -68,15 +68,12 @@ class TokenFile:
 
 
 def decoded(content: bytes) -> str:
-    """UTF-8, or UTF-16 with a byte order mark as Windows PowerShell writes it."""
-    encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
-    try:
-        text = content.decode(encoding)
-    except UnicodeDecodeError:
-        raise ValueError(f"the file is not valid {encoding}; save it as UTF-8") from None
-    if "\0" in text:
-        raise ValueError("the file has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; save it as UTF-8")
-    return text.lstrip("\ufeff")
+    """The text of a file that a user saved, without a byte order mark."""
+    # UTF-16 without a byte order mark is valid UTF-8 with many zero bytes.
+    if b"\0" not in content:
+        with contextlib.suppress(UnicodeDecodeError):
+            return content.decode("utf-8").lstrip("\ufeff")
+    raise ValueError("the file is not UTF-8; save it as UTF-8 (in PowerShell: Set-Content -Encoding utf8)")
 
 
 def _first_token(text: str) -> str:

@@ -1,3 +1,4 @@
+import { decodeJwt } from 'jose';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 
 /**
@@ -5,10 +6,8 @@ import { shortLine } from '../../../shared/base/text/printable.ts';
  * The result is `null` if the token is not a JWT or names no issuer.
  */
 export function parseClaimedIssuer(token: string): string | null {
-  const [, payload = '', ...signature] = token.split('.', 4);
-  if (signature.length !== 1) return null;
   try {
-    const { iss, sub } = JSON.parse(Buffer.from(payload, 'base64url').toString());
+    const { iss, sub = '' } = decodeJwt(token);
     const issuer: unknown = iss ?? /^spiffe:\/\/[^/]+/.exec(sub)?.[0];
     return typeof issuer === 'string' ? issuer : null;
   } catch {

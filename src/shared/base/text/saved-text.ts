@@ -1,22 +1,21 @@
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+
 /**
- * The text of a file that a user saved: UTF-8, or UTF-16 with a byte order mark as Windows PowerShell writes it.
- * The mark is removed, and all lines end with a line feed.
- * @throws Error that names the encoding, and quotes nothing: the file can contain secrets
+ * Returns the text of a file that a user saved, without a byte order mark, and with a line feed at the end of each line.
+ * @throws Error unless the file is UTF-8. The message quotes nothing, because the file can contain secrets
  */
 export function decodeSavedText(bytes: Uint8Array): string {
-  const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
-  const encoding = mark === 0xfffe ? 'UTF-16LE' : mark === 0xfeff ? 'UTF-16BE' : 'UTF-8';
-  const text = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, '\n');
-  if (text.includes('\0')) {
-    throw new Error('the file has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; save it as UTF-8');
-  }
   try {
-    new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    // UTF-16 without a byte order mark is valid UTF-8 with many zero bytes.
+    if (!bytes.includes(0))
+      return utf8
+        .decode(bytes)
+        .replace(/^\uFEFF+/, '')
+        .replace(/\r\n?/g, '\n');
   } catch {
-    throw new Error(`the file is not valid ${encoding} at ${placeIn(text, text.indexOf('\uFFFD'))}; save it as UTF-8`);
+    // The decoder's own message names no fix.
   }
-  // Some tools add a second byte order mark, which `TextDecoder` does not remove.
-  return text.replace(/^\uFEFF+/, '');
+  throw new Error('the file is not UTF-8; save it as UTF-8 (in PowerShell: Set-Content -Encoding utf8)');
 }
 
 /**

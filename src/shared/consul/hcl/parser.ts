@@ -36,13 +36,12 @@ export interface HclDocument {
 /** Each block, label and list counts as one level of nesting. */
 export const hclLimits = { characters: 1_000_000, nesting: 32 } as const;
 
-/** @throws HclError */
-export function parseHcl(saved: string): HclDocument {
-  if (saved.length > hclLimits.characters) {
+/** @param text the result of `decodeSavedText` @throws HclError */
+export function parseHcl(text: string): HclDocument {
+  if (text.length > hclLimits.characters) {
     const limit = hclLimits.characters.toLocaleString('en-US');
-    throw new HclError(saved, hclLimits.characters, `a file can have at most ${limit} characters; split the file`);
+    throw new HclError(text, hclLimits.characters, `a file can have at most ${limit} characters; split the file`);
   }
-  const text = saved.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n');
   const parser = new Parser(text);
   return { root: parser.entries(0), text, blocks: parser.blocks, keys: parser.keys };
 }

@@ -139,11 +139,8 @@ it('sees no change in a loopback target that a member has aimed at the sender', 
 
 it.each<[string, () => Buffer | string]>([
   ['list.json', () => `\uFEFF${JSON.stringify([json('db'), json('db')], null, '\t')}`],
-  ['services.json', () => Buffer.from(`\uFEFF${JSON.stringify({ services: [json('db'), json('db')] })}`, 'utf16le')],
-  [
-    'windows.yaml',
-    () => Buffer.from(`\uFEFF---\n${service('db')}---\n${service('db')}---\n`.replaceAll('\n', '\r\n'), 'utf16le'),
-  ],
+  ['services.json', () => Buffer.from(`\uFEFF${JSON.stringify({ services: [json('db'), json('db')] })}`)],
+  ['windows.yaml', () => Buffer.from(`\uFEFF---\n${service('db')}---\n${service('db')}---\n`.replaceAll('\n', '\r\n'))],
   ['flow.yml', () => `[{name: db, interfaces: {CLI: a}}, {name: db, interfaces: {CLI: b}}] # two`],
   [
     'anchors',

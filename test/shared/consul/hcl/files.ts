@@ -72,7 +72,7 @@ export const invalidFiles: readonly (readonly [text: string, messageStart: strin
   ['encrypt: "s3cret"', 'line 1, column 8: write = between'],
   ["encrypt = 's3cret'", 'line 1, column 11: put text in straight double quotes'],
   ['encrypt = “s3cret”', 'line 1, column 11: put text in straight double quotes'],
-  ['\uFEFFui = true\r\n\u00A0server = false', 'line 2, column 1: this is a no-break space'],
+  ['ui = true\n\u00A0server = false', 'line 2, column 1: this is a no-break space'],
   ['```hcl\nui = true\n```', 'line 1, column 1: remove the backticks'],
   ['ui = true;', 'line 1, column 10: this character is allowed only in double quotes'],
   ['encrypt = "s3cret\n"', 'line 1, column 11: this string does not end'],

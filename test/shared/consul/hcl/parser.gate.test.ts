@@ -1,9 +1,12 @@
 import { expect, it } from 'vitest';
+import { decodeSavedText } from '../../../../src/shared/base/text/saved-text.ts';
 import { HclError } from '../../../../src/shared/consul/hcl/hcl-error.ts';
 import { hclLimits, parseHcl } from '../../../../src/shared/consul/hcl/parser.ts';
 import { SimulatedRandom } from '../../../simulation/random.ts';
 import { invalidFiles, validFiles } from './files.ts';
 import { RandomFiles } from './random-files.ts';
+
+const asSaved = (text: string): string => decodeSavedText(Buffer.from(text));
 
 /** @throws any error that is no `HclError` */
 function mistakeIn(text: string): string | undefined {
@@ -17,7 +20,7 @@ function mistakeIn(text: string): string | undefined {
 }
 
 it.each(Object.entries(validFiles))('reads %s', (_, [text, value]) => {
-  expect(parseHcl(text).root).toEqual(value);
+  expect(parseHcl(asSaved(text)).root).toEqual(value);
 });
 
 it.each(invalidFiles)('names the place and the fix for %j, and quotes nothing', (text, messageStart) => {
@@ -60,7 +63,7 @@ it('reads back random values in random styles', () => {
   const files = new RandomFiles(new SimulatedRandom('styles'));
   for (let round = 0; round < 300; round++) {
     const [value, text] = files.file();
-    expect(JSON.stringify(parseHcl(text).root), text).toBe(JSON.stringify(value));
+    expect(JSON.stringify(parseHcl(asSaved(text)).root), text).toBe(JSON.stringify(value));
   }
 });
 
