@@ -1,20 +1,13 @@
+import { styleText } from 'node:util';
 import { type Command, Option } from 'commander';
 import { escapeControls, printable } from '../../shared/base/text/printable.ts';
+import { columnsOf } from './text-width.ts';
 
 export { printable };
 
 export type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name' | 'tree' | 'dot' | 'mermaid' | 'lines';
 
 export type Colour = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
-
-/** Each pair holds the ANSI codes that turn a style on and off (SGR, ECMA-48, section 8.3.117). */
-const renditions: Readonly<Record<Colour, readonly [number, number]>> = {
-  green: [32, 39],
-  yellow: [33, 39],
-  red: [31, 39],
-  bold: [1, 22],
-  dim: [2, 22],
-};
 
 /** @param formats the formats that `--output` accepts; the first format is the default */
 export function outputOption(formats: readonly OutputFormat[]): Option {
@@ -45,7 +38,7 @@ const narrowestColumn = 24;
 
 /**
  * Renders a line of titles and a line for each row. Each column is as wide as its widest value.
- * @param lineWidth the last column wraps, so that lines have at most this many characters
+ * @param lineWidth the last column wraps, so that lines have at most this many columns
  */
 export function renderTable<T>(
   columns: readonly Column<T>[],
@@ -56,14 +49,14 @@ export function renderTable<T>(
   const table = columns.map((column, position) => {
     const values = rows.map((row) => printable(column.value(row)));
     const isLast = position === columns.length - 1;
-    const width = isLast ? 0 : [column.title, ...values].reduce((most, value) => Math.max(most, [...value].length), 0);
+    const width = isLast ? 0 : [column.title, ...values].reduce((most, value) => Math.max(most, columnsOf(value)), 0);
     return { ...column, values, width, isLast };
   });
   const indent = table.slice(0, -1).reduce((sum, { width }) => sum + width + 2, 0);
   const wrapped = (text: string) => {
-    if (indent + [...text].length <= lineWidth) return text;
+    if (indent + columnsOf(text) <= lineWidth) return text;
     const room = lineWidth - indent;
-    const fitsBeside = room >= narrowestColumn && text.split(' ').every((word) => word.length <= room);
+    const fitsBeside = room >= narrowestColumn && text.split(' ').every((word) => columnsOf(word) <= room);
     return fitsBeside ? wrap(text, indent, lineWidth) : `\n    ${wrap(text, 4, lineWidth)}`;
   };
   const heading = table.map(({ title, width }) => paint(pad(title, width), 'bold', colour));
@@ -83,16 +76,15 @@ export function wrap(text: string, indent: number, lineWidth: number): string {
   const lines: string[] = [];
   for (const word of text.split(' ')) {
     const longer = `${lines.at(-1)} ${word}`;
-    if (lines.length > 0 && indent + [...longer].length <= lineWidth) lines[lines.length - 1] = longer;
+    if (lines.length > 0 && indent + columnsOf(longer) <= lineWidth) lines[lines.length - 1] = longer;
     else lines.push(word);
   }
   return lines.join(`\n${' '.repeat(indent)}`);
 }
 
 export function paint(text: string, colour: Colour | null, enabled: boolean): string {
-  if (colour === null || !enabled) return text;
-  const [on, off] = renditions[colour];
-  return `\u001b[${on}m${text}\u001b[${off}m`;
+  // The caller has decided already, and its stream need not be the standard output.
+  return colour !== null && enabled ? styleText(colour, text, { validateStream: false }) : text;
 }
 
 /** Works like `JSON.stringify`, and also escapes all control characters. */
@@ -114,5 +106,5 @@ export async function renderData(value: unknown, format: OutputFormat): Promise<
 }
 
 function pad(text: string, width: number): string {
-  return text + ' '.repeat(Math.max(0, width - [...text].length));
+  return text + ' '.repeat(Math.max(0, width - columnsOf(text)));
 }

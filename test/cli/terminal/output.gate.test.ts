@@ -13,6 +13,22 @@ describe('a table', () => {
     expect(renderTable(columns, ['a', 'größer', '𝄞'])).toBe('ID      LENGTH\na       1\ngrößer  6\n𝄞       2');
   });
 
+  it('gives two columns to Japanese characters and emoji, and none to a combining mark', () => {
+    const lines = renderTable(columns, ['決済チーム', '👩‍💻', 'e\u0301', 'abc']).split('\n');
+    expect(lines).toEqual([
+      'ID          LENGTH',
+      '決済チーム  5',
+      '👩‍💻          5',
+      'e\u0301           2',
+      'abc         3',
+    ]);
+  });
+
+  it('wraps its last column by the width on the screen', () => {
+    const last = { title: 'TEXT', value: () => '決済チーム 決済チーム 決済チーム' };
+    expect(renderTable([last], [1], false, 24)).toBe('TEXT\n決済チーム 決済チーム\n決済チーム');
+  });
+
   it('has a heading when it has no rows', () => {
     expect(renderTable(columns, [])).toBe('ID  LENGTH');
   });
