@@ -7,11 +7,11 @@ import { exitCodes } from './terminal/exit-codes.ts';
 import { withManualNotes } from './terminal/manual-notes.ts';
 import { watchOutputReader } from './terminal/output-reader.ts';
 import { makePrivate } from './terminal/private-output.ts';
-import { tuneFetchForCommands } from './tune-fetch.ts';
 
 keepDebuggerClosed();
 
 const standardInput = 0;
+const clearLine = '\r\x1b[K';
 
 /** It is aborted when a write has found that the reader of standard output, such as `head`, has ended. */
 const readerGone = new AbortController();
@@ -40,20 +40,25 @@ function write(text: string): void {
   });
 }
 
+/** The line is written at once, because it must be gone before the next result reaches the same terminal. */
+function showProgress(text: string): void {
+  process.stderr.write(clearLine + text);
+}
+
 // Messages to a terminal use an asynchronous stream, because `process.stderr` blocks there. After Ctrl+S has paused the
 // terminal, a blocking write would stop the heartbeats of `register --keep-alive`.
 const messages = process.stderr.isTTY ? createWriteStream('', { fd: 2, autoClose: false }) : process.stderr;
 
 process.stdout.on('error', checkWritten);
 // If messages cannot be written, the exit code still reports the result.
-messages.on('error', () => {});
+for (const stream of [messages, process.stderr]) stream.on('error', () => {});
 
 printWarnings(process, (text) => messages.write(text));
-tuneFetchForCommands();
 
 const io = withManualNotes({
   write,
   writeError: (text) => messages.write(text),
+  showProgress: process.stderr.isTTY ? showProgress : undefined,
   protectOutput() {
     hasSecret = true;
     messages.write(makePrivate(process.stdout.fd));

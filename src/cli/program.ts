@@ -1,9 +1,11 @@
-import { type Command, CommanderError } from 'commander';
+import { type Command, CommanderError, type Option } from 'commander';
 import { version } from '../shared/base/runtime/version.ts';
 import { printableLines } from '../shared/base/text/printable.ts';
 import { RegistryError } from '../shared/replicated/errors.ts';
 import { OriginError } from '../sync/origin-error.ts';
 import { hintForUnknown } from './command-hints.ts';
+import { commands } from './command-table.ts';
+import { addressOptions, secretOptions } from './options/connection-flags.ts';
 import { warningsAbout } from './options/option-warnings.ts';
 import type { CommandIo } from './terminal/command-io.ts';
 import {
@@ -16,85 +18,6 @@ import {
 } from './terminal/exit-codes.ts';
 import { CommandWithHelp } from './terminal/help.ts';
 import { addJsonFlags } from './terminal/output.ts';
-
-/** @param trailing the arguments after `--` */
-type AddCommand = (program: CommandWithHelp, io: CommandIo, trailing: readonly string[]) => void;
-
-/**
- * The commands, grouped as `--help` shows them. Each command is loaded on demand, because the modules of `serve` take longer to
- * load than `list` takes to run.
- */
-const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommand>>>>> = {
-  Development: {
-    dev: async () => (await import('./commands/cluster/dev.ts')).addDevCommand,
-  },
-  'Registering services': {
-    register: async () => (await import('./commands/instances/register.ts')).addRegisterCommand,
-    apply: async () => (await import('./commands/instances/apply.ts')).addApplyCommand,
-    update: async () => (await import('./commands/instances/update.ts')).addUpdateCommand,
-    drain: async () => (await import('./commands/instances/drain.ts')).addDrainCommand,
-    deregister: async () => (await import('./commands/instances/deregister.ts')).addDeregisterCommand,
-    expect: async () => (await import('./commands/instances/expect.ts')).addExpectCommand,
-  },
-  'Finding services': {
-    list: async () => (await import('./commands/instances/list.ts')).addListCommand,
-    services: async () => (await import('./commands/instances/services.ts')).addServicesCommand,
-    search: async () => (await import('./commands/instances/search.ts')).addSearchCommand,
-    get: async () => (await import('./commands/instances/get.ts')).addGetCommand,
-    watch: async () => (await import('./commands/instances/watch.ts')).addWatchCommand,
-    history: async () => (await import('./commands/instances/history.ts')).addHistoryCommand,
-    why: async () => (await import('./commands/instances/why.ts')).addWhyCommand,
-    wait: async () => (await import('./commands/instances/wait.ts')).addWaitCommand,
-    graph: async () => (await import('./commands/instances/graph.ts')).addGraphCommand,
-    previews: async () => (await import('./commands/instances/previews.ts')).addPreviewsCommand,
-  },
-  'Connecting other systems': {
-    import: async () => (await import('./commands/instances/import.ts')).addImportCommand,
-    sync: async () => (await import('./commands/sync/sync.ts')).addSyncCommand,
-    sources: async () => (await import('./commands/sync/sources.ts')).addSourcesCommand,
-    regions: async () => (await import('./commands/sync/regions.ts')).addRegionsCommand,
-    mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
-    'xds-bootstrap': async () => (await import('./commands/xds/xds-bootstrap.ts')).addXdsBootstrapCommand,
-  },
-  Locks: {
-    lock: async () => (await import('./commands/locks/lock.ts')).addLockCommand,
-    locks: async () => (await import('./commands/locks/locks.ts')).addLocksCommand,
-  },
-  'Running servers': {
-    setup: async () => (await import('./commands/cluster/setup.ts')).addSetupCommand,
-    serve: async () => (await import('./commands/cluster/serve.ts')).addServeCommand,
-    join: async () => (await import('./commands/cluster/join.ts')).addJoinCommand,
-    agent: async () => (await import('./commands/agent.ts')).addAgentCommand,
-    gateway: async () => (await import('./commands/cluster/gateway.ts')).addGatewayCommand,
-  },
-  Cluster: {
-    status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
-    nodes: async () => (await import('./commands/cluster/nodes.ts')).addNodesCommand,
-    doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
-    member: async () => (await import('./commands/cluster/member.ts')).addMemberCommand,
-    snapshot: async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand,
-    recover: async () => (await import('./commands/cluster/snapshot.ts')).addRecoverCommand,
-  },
-  Access: {
-    secret: async () => (await import('./commands/cluster/secret.ts')).addSecretCommand,
-    token: async () => (await import('./commands/cluster/token.ts')).addTokenCommand,
-    whoami: async () => (await import('./commands/cluster/whoami.ts')).addWhoAmICommand,
-    audit: async () => (await import('./commands/cluster/audit.ts')).addAuditCommand,
-    ca: async () => (await import('./commands/cluster/ca.ts')).addCaCommand,
-  },
-  Other: {
-    completion: async () => {
-      const { addCompletionCommand } = await import('./commands/completion.ts');
-      return (program, io) => addCompletionCommand(program, io, () => createProgram(io));
-    },
-  },
-};
-
-const commands = new Map(
-  Object.entries(groups).flatMap(([group, loaders]) =>
-    Object.entries(loaders).map(([name, load]) => [name, { heading: `${group}:`, load }] as const),
-  ),
-);
 
 /**
  * Runs one command and returns its exit code. It never throws.
@@ -141,10 +64,10 @@ function unknownCommandIn([first = '', second = '']: readonly string[]): readonl
 }
 
 /**
- * Builds the argument parser. If `args` begins with a known command, only that command is loaded, otherwise all
- * commands.
+ * Builds the argument parser.
+ * @param args if they are given, only the commands that they name are loaded
  */
-export async function createProgram(io: CommandIo, args: readonly string[] = []): Promise<Command> {
+export async function createProgram(io: CommandIo, args?: readonly string[]): Promise<Command> {
   const program = new CommandWithHelp('chora-manifest')
     .description(
       'A strongly consistent service registry. Services register here, find each other and watch for changes.',
@@ -175,14 +98,25 @@ First steps:
 "chora-manifest COMMAND --help" shows the options of a command, with examples.
 ${exitCodesTable}`,
     );
-  const wanted = commands.get(args[0] ?? '');
-  const trailing = args.includes('--') ? args.slice(args.indexOf('--') + 1) : [];
-  for (const { heading, load } of wanted ? [wanted] : commands.values()) {
-    (await load())(program.commandsGroup(heading), io, trailing);
+  const first = args?.[0] ?? '';
+  const wanted = commands.has(first) ? [first] : args;
+  const trailing = args?.includes('--') ? args.slice(args.indexOf('--') + 1) : [];
+  const shared = [...addressOptions(), ...secretOptions()];
+  for (const [name, { heading, summary, load }] of commands) {
+    program.commandsGroup(heading);
+    if (!wanted || wanted.includes(name)) (await load())(program, io, trailing, () => createProgram(io));
+    else if (!commands.has(first)) addPlaceholder(program, name, shared);
+    program.commands.find((command) => command.name() === name)?.summary(summary);
   }
   addJsonFlags(program);
   program.helpCommand('help [COMMAND]', 'print the help of a command');
   return program;
+}
+
+/** The main help and the suggestions for a mistyped command need only its name, and the options that commands share. */
+function addPlaceholder(program: Command, name: string, options: readonly Option[]): void {
+  const command = program.command(name);
+  for (const option of options) command.addOption(option);
 }
 
 function report(error: unknown, io: CommandIo): number {

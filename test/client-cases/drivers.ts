@@ -39,7 +39,7 @@ export const typeScriptDriver = folder('drivers/client.ts');
 /** The same program in one file, which starts faster (`global-setup.ts`). */
 const bundledDriver = process.env.TEST_BUNDLED_DRIVER;
 
-/** `src/cli/tune-fetch.ts` explains this flag. */
+/** Without this flag, V8 optimizes the HTTP parser of `fetch` after the first response, which doubles the CPU time of a short run. */
 const lateWasmOptimization = '--wasm-tiering-budget=1000000000';
 
 const commands: Readonly<Record<ClientName, readonly string[]>> = {

@@ -1,10 +1,10 @@
 import { failedByDates, isUntrusted, wasReached } from '../../client/calls/call-errors.ts';
 import type { RemoteMember } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
-import { restTransport } from '../../client/rest/rest-member.ts';
 import { findingsOf, has, problemTextOf } from '../../shared/model/advice/findings.ts';
 import type { ClusterStatus, MemberStatus, StatusOptions } from '../../shared/model/service.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
+import { commandTransport } from '../options/command-transport.ts';
 import { type AddressFlags, givenTokenOf, membersIn, readCa } from '../options/connection-options.ts';
 import { asksForToken } from '../options/member-token.ts';
 import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit-codes.ts';
@@ -72,9 +72,9 @@ export async function survey(given: readonly StatusView[], flags: AddressFlags, 
   const verified = given.filter(({ status }) => status?.cluster_identity === identity);
   const ask = async ({ id, rest_address: address }: MemberStatus) => {
     if (!address || discovered.has(id) || given.some(({ status }) => status?.node === id)) return [];
-    const view = await viewOf(address, restTransport.connect(address, readCa(flags)), options);
+    const view = await viewOf(address, commandTransport.connect(address, readCa(flags)), options);
     const { node, cluster_identity } = (view.status === null && view.error.details) || {};
-    const getsToken = node === id && cluster_identity === identity && restTransport.isAsSafe(through, address);
+    const getsToken = node === id && cluster_identity === identity && commandTransport.isAsSafe(through, address);
     return [[id, getsToken ? await viewOf(address, view.member, { ...options, authToken }) : view] as const];
   };
   // A second round is needed, because a removed or partitioned member does not know the members that joined later.

@@ -12,6 +12,7 @@ import {
 } from '../../client/rest/requests.ts';
 import { adminTokenOf, tokenPrefix } from '../../server/api/access/secrets.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import { httpClient } from '../options/command-transport.ts';
 import type { MemberFlags } from '../options/config-option.ts';
 import {
   type AddressFlags,
@@ -98,8 +99,8 @@ async function callFirst(
     const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
     const ending = new Ending([], responseMs);
     try {
-      const response = await send(url, request, options, ending.signal);
-      if (response.ok) return response.body ?? Readable.from([]);
+      const response = await send(url, request, { ...options, httpClient }, ending.signal);
+      if (response.status >= 200 && response.status < 300) return response.body ?? Readable.from([]);
       read(url, response, await readText(response, ending.signal));
     } catch (error) {
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);

@@ -44,7 +44,6 @@ export function addAgentCommand(program: Command, io: CommandIo): void {
   ];
   const command = program
     .command('agent')
-    .summary("run the host agent, in place of Consul's agent")
     .description(
       'Runs the host agent, which serves HTTP on 127.0.0.1:8500 and DNS on 127.0.0.1:8600 for the programs of this machine. It keeps their services registered, runs their checks, and forwards all other requests to the members. The settings client_addr and ports in the files choose other addresses. MANIFEST_ENVIRONMENT puts the services and the lookups of the host into an environment. SIGHUP reads the files again, and SIGTERM deregisters nothing.',
     );

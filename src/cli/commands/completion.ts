@@ -7,12 +7,12 @@ import type { CommandWithHelp } from '../terminal/help.ts';
 export function addCompletionCommand(
   program: CommandWithHelp,
   io: CommandIo,
+  _trailing: readonly string[],
   wholeProgram: () => Promise<Command>,
 ): void {
   program
     .command('completion')
     .addArgument(new Argument('<SHELL>', 'your shell').choices(shells))
-    .summary('print a completion script for your shell')
     .description(
       'Prints a script that completes commands, options and their values when you press Tab in bash, zsh or fish.',
     )

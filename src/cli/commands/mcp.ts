@@ -4,7 +4,6 @@ import type { CommandWithHelp } from '../terminal/help.ts';
 
 export function addMcpCommand(program: CommandWithHelp, io: CommandIo): void {
   addAddressOptions(program.command('mcp'))
-    .summary('serve an AI agent over standard input and output')
     .description(
       'Runs an MCP server with which an AI agent finds services by their task. It only reads, and continues at another member when one fails.',
     )

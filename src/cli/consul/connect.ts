@@ -6,6 +6,7 @@ import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
 import { ConsulClient, type ConsulTls } from '../../sync/consul/consul-client.ts';
+import { httpClient } from '../options/command-transport.ts';
 import { type ConnectionFlags, readCa, tokenOf } from '../options/connection-options.ts';
 import { parseDurationMs } from '../options/flag-values.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
@@ -53,6 +54,6 @@ function tlsOfVariables(): ConsulTls {
 /** Calls Consul's API at members, with the token, the CA and the timeout of the command line. */
 export async function consulApiOfMembers(urls: readonly string[], flags: ConnectionFlags): Promise<ConsulApi> {
   const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
-  const options = { timeoutMs, authToken: (await tokenOf(flags)) ?? undefined, ca: readCa(flags) };
+  const options = { timeoutMs, authToken: (await tokenOf(flags)) ?? undefined, ca: readCa(flags), httpClient };
   return new ConsulApi(urls, options, 'set the token with MANIFEST_AUTH_TOKEN or --token-file');
 }

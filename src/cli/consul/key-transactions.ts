@@ -1,7 +1,7 @@
 /** This file reads and writes keys with transactions, because a URL cannot carry every key, such as `a/../b`. */
 
 import { z } from 'zod';
-import { type ConsulApi, type ConsulResponse, JsonText, readBody } from '../../sync/consul/consul-api.ts';
+import { type ConsulApi, type ConsulResponse, readBody } from '../../sync/consul/consul-api.ts';
 import { OriginError } from '../../sync/origin-error.ts';
 
 /** `Value` stays in base64, and `Flags` stays in digits. */
@@ -58,5 +58,5 @@ export function writeEntries(api: ConsulApi, writes: readonly KeyWrite[]): Promi
     const fields = JSON.stringify({ Verb: Index === undefined ? 'set' : 'cas', Key, Value, Index });
     return `{"KV":{"Flags":${Flags},${fields.slice(1)}}`;
   });
-  return api.call({ method: 'PUT', path: '/v1/txn', body: new JsonText(`[${steps.join(',')}]`) });
+  return api.call({ method: 'PUT', path: '/v1/txn', json: `[${steps.join(',')}]` });
 }

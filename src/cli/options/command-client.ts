@@ -1,4 +1,5 @@
-import { type FollowOptions, ManifestClient, type ReadRequestOptions, type ServiceView } from '../../client/index.ts';
+import type { FollowOptions, ServiceView } from '../../client/index.ts';
+import { ManifestClient, type ReadRequestOptions } from '../../client/manifest-client.ts';
 import { allEnvironments } from '../../shared/replicated/environment-names.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';

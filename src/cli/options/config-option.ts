@@ -1,9 +1,10 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import type { MemberOptions } from '../../server/config/member-options.ts';
 import { ownUrlOf } from '../../server/config/security.ts';
-import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
+import { secretOptions } from './connection-flags.ts';
 import { installedFiles } from './installed-files.ts';
 import type { CommandPurpose } from './local-registry.ts';
 
@@ -40,17 +41,7 @@ const writingCommands: readonly string[] = [
 ];
 
 export function addSecretOptions(command: CommandWithHelp): CommandWithHelp {
-  const options = [
-    new Option(
-      '--config <FILE>',
-      'configuration file of a member, which gives the address, the CA and a token (env: MANIFEST_CONFIG)',
-    ),
-    new Option(
-      '--cluster-secret-file <FILE>',
-      'file with the cluster secret, from which the CA and the admin token are derived',
-    ),
-  ];
-  for (const option of options) command.addOption(option.helpGroup(connectionHeading));
+  for (const option of secretOptions()) command.addOption(option);
   return command.hook('preAction', useInstalledSecret);
 }
 

@@ -1,16 +1,16 @@
-import { Option } from 'commander';
 import type { CaSource, RemoteMember } from '../../client/calls/member.ts';
 import { followToken } from '../../client/calls/token-file.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import type { ManifestClient } from '../../client/index.ts';
-import { restTransport } from '../../client/rest/rest-member.ts';
 import { wasSecured } from '../../server/config/security.ts';
 import { orUsageError } from '../terminal/exit-codes.ts';
-import { type CommandWithHelp, connectionHeading } from '../terminal/help.ts';
+import type { CommandWithHelp } from '../terminal/help.ts';
 import { type OutputFormat, outputOption } from '../terminal/output.ts';
 import { CommandClient } from './command-client.ts';
+import { commandTransport } from './command-transport.ts';
 import { addSecretOptions, type MemberCredentials, type MemberFlags, useMemberOptions } from './config-option.ts';
+import { addressOptions } from './connection-flags.ts';
 import { parseDurationMs } from './flag-values.ts';
 import { needsToken } from './member-token.ts';
 
@@ -41,18 +41,6 @@ export function addConnectionOptions(
     .addOption(outputOption(formats));
 }
 
-export function urlOption(): Option {
-  const option = new Option('--url <URL,…>', 'address of a member; separate several addresses with commas');
-  // An empty MANIFEST_URL counts as not set, because Docker Compose passes a variable without a value as an empty
-  // string.
-  if (process.env.MANIFEST_URL !== '') option.env('MANIFEST_URL');
-  return option.default('http://localhost:8500');
-}
-
-export function caOption(description = 'file with the CA to trust for TLS, as "chora-manifest ca" prints it'): Option {
-  return new Option('--ca <FILE>', description).env('MANIFEST_CA_FILE');
-}
-
 /** @throws CommandError if the file cannot be used */
 export function readCa({ ca, ofMember }: Pick<AddressFlags, 'ca' | 'ofMember'>): CaSource {
   return ca ? orUsageError('', () => readCertificates(ca, '--ca (or MANIFEST_CA_FILE)')) : ofMember?.ca;
@@ -63,23 +51,11 @@ export function readCa({ ca, ofMember }: Pick<AddressFlags, 'ca' | 'ofMember'>):
  * @param needsAddress whether this run of the command calls a registry
  */
 export function addAddressOptions(command: CommandWithHelp, needsAddress = (): boolean => true): CommandWithHelp {
-  const token = new Option(
-    '--token <TOKEN>',
-    'your token; other users of this machine can see it, so prefer --token-file',
-  );
-  const tokenFile = new Option('--token-file <FILE>', 'file that contains your token').argParser((file) => {
+  for (const option of addressOptions()) command.addOption(option);
+  command.on('option:token-file', (file: string) => {
     // An option has priority over a variable: without this, MANIFEST_AUTH_TOKEN would replace --token-file.
     if (file !== '' && !command.getOptionValue('token')) command.setOptionValueWithSource('token', '', 'cli');
-    return file;
   });
-  for (const option of [
-    urlOption(),
-    caOption(),
-    token.env('MANIFEST_AUTH_TOKEN'),
-    tokenFile.env('MANIFEST_AUTH_TOKEN_FILE'),
-  ]) {
-    command.addOption(option.helpGroup(connectionHeading));
-  }
   return addSecretOptions(command).hook('preAction', async (hooked) => {
     // The default URL uses https if a CA is given, or if the variables are those of a secured member, as in its container.
     const { MANIFEST_SECURE, MANIFEST_DATA_DIR } = process.env;
@@ -117,7 +93,7 @@ export function membersIn(flags: AddressFlags): ReadonlyMap<string, RemoteMember
   const named = url.split(',').flatMap((address) => address.trim() || []);
   return orUsageError(
     urlPrefix,
-    () => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each, ca)])),
+    () => new Map((named.length > 0 ? named : [url]).map((each) => [each, commandTransport.connect(each, ca)])),
   );
 }
 
@@ -166,7 +142,10 @@ async function connect(
   const authToken = async () => given() || ((await memberToken()) ?? '');
   const ca = readCa(flags);
   // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
-  return orUsageError(urlPrefix, () => new CommandClient(flags.url, { ...settings, authToken, ca, environment: '' }));
+  return orUsageError(
+    urlPrefix,
+    () => new CommandClient(commandTransport, flags.url, { ...settings, authToken, ca, environment: '' }),
+  );
 }
 
 const tokenFileOption = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)';

@@ -3,10 +3,10 @@
 import { introductionOf } from '../../client/calls/introduction.ts';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
-import { restTransport } from '../../client/rest/rest-member.ts';
 import { needsClusterSecret, ownUrlOf } from '../../server/config/security.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
+import { commandTransport } from './command-transport.ts';
 import type { InstalledFiles } from './installed-files.ts';
 import { needsToken } from './member-token.ts';
 
@@ -68,7 +68,7 @@ export async function findLocalRegistry(files: InstalledFiles, search: RegistryS
  * load cannot send a command to another cluster.
  */
 async function clusterAt(url: string, ca: CaSource): Promise<{ readonly identity: string | null } | null> {
-  const member = restTransport.connect(url, ca);
+  const member = commandTransport.connect(url, ca);
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     return { identity: (await introductionOf(member, { signal })).cluster_identity };

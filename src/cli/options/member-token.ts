@@ -1,6 +1,7 @@
 import { type FetchOptions, request } from '../../client/rest/requests.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
+import { httpClient } from './command-transport.ts';
 
 /**
  * Whether a member has refused a request for lack of a token. `details.node` distinguishes the 401 of a member from
@@ -16,7 +17,11 @@ export function asksForToken({ code, details }: RegistryError): boolean {
  */
 export async function identityAt(address: string, options: FetchOptions): Promise<IdentityRecord> {
   const url = address.replace(/(\/v1)?\/*$/, '');
-  const { body } = await request(url, { method: 'GET', path: '/v1/whoami', returns: ['kind'] }, options);
+  const { body } = await request(
+    url,
+    { method: 'GET', path: '/v1/whoami', returns: ['kind'] },
+    { ...options, httpClient },
+  );
   return body as IdentityRecord;
 }
 

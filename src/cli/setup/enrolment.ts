@@ -1,13 +1,14 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
-import { Readable } from 'node:stream';
+import { responseOf } from '../../client/rest/node-client.ts';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
 import { hashOf, pinOf } from '../../server/api/access/secrets.ts';
 import { parseUrl } from '../../shared/base/parse-url.ts';
 import { nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitation-service.ts';
 import { invitationIdOf } from '../../shared/replicated/access/node-invitations.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
+import { httpClient } from '../options/command-transport.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 
 export { newToken as newHostToken } from '../../server/api/access/secrets.ts';
@@ -58,7 +59,7 @@ export async function enrol({ address, invitation, node, token }: HostEnrolment)
     const response = await request(
       url,
       { method: 'POST', path: '/v1/enrolments', body, returns: ['members'] },
-      { ca, timeoutMs },
+      { ca, timeoutMs, httpClient },
     );
     const [, ...others] = (response.body as Pick<EnrolledHost, 'members'>).members;
     return { ca, members: [...new Set([url, ...others])] };
@@ -75,7 +76,7 @@ async function fetchUnverifiedCa(url: string, id: string): Promise<string> {
     const [message] = (await once(sent, 'response')) as [IncomingMessage];
     // A later error also ends the body, which reports it.
     sent.on('error', () => {});
-    const response = new Response(Readable.toWeb(message) as ReadableStream, { status: message.statusCode ?? 500 });
+    const response = responseOf(message, signal);
     const { body } = read(url, response, await readText(response, signal), { returns: ['ca'] });
     return String((body as { ca: unknown }).ca);
   } catch (cause) {

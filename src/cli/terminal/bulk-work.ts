@@ -18,7 +18,6 @@ export interface BulkWork<Item, Result> {
 export const parallelRequests = 32;
 
 const progressEveryMs = 1_000;
-const clearLine = '\r\x1b[K';
 
 /**
  * Works on many items concurrently. A terminal shows the progress after a second. SIGINT and SIGTERM let the running items
@@ -35,11 +34,11 @@ export async function inBulk<Item, Result>(
   let [done, nextToReport, isShown, isInterrupted] = [0, 0, false, false];
   const progress = () => `${done} of ${total} ${unit}`;
   const hide = () => {
-    if (isShown) io.writeError(clearLine);
+    if (isShown) io.showProgress?.('');
     isShown = false;
   };
   const show = () => {
-    io.writeError(`${clearLine}${progress()} done`);
+    io.showProgress?.(`${progress()} done`);
     isShown = true;
   };
   const reportAt = (position: number) => {
@@ -50,7 +49,7 @@ export async function inBulk<Item, Result>(
   const interrupt = () => {
     isInterrupted = true;
   };
-  const timer = io.isTerminal ? setInterval(show, progressEveryMs) : undefined;
+  const timer = io.showProgress ? setInterval(show, progressEveryMs) : undefined;
   io.signals.once('SIGINT', interrupt).once('SIGTERM', interrupt);
   try {
     await inParallel(items, limit, async (item, position) => {

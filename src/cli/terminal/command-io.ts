@@ -12,6 +12,8 @@ export interface CommandIo {
    * it is closed, the command ends with an error.
    */
   protectOutput?(): void;
+  /** Replaces the line of progress, or removes it if the text is empty. It exists only if messages go to a terminal. */
+  readonly showProgress?: ((text: string) => void) | undefined;
   /** Reads standard input to its end. */
   readInput(): Uint8Array;
   /** Whether results may have colours. */

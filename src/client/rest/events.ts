@@ -3,16 +3,14 @@ import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts'
 import type { WatchedRecord } from '../../shared/model/results.ts';
 import { isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import type { HttpBody } from './http-client.ts';
 import { partsOf } from './requests.ts';
 
 /** This limit protects against a foreign server. The registry's events are much shorter. */
 const maxEventCharacters = 1024 * 1024;
 
 /** Server-Sent Events of a response body. @throws RegistryError with which the member ended the watch */
-export async function* parseEvents(
-  body: ReadableStream<Uint8Array>,
-  signal: AbortSignal,
-): AsyncGenerator<StreamedEvent, void> {
+export async function* parseEvents(body: HttpBody, signal: AbortSignal): AsyncGenerator<StreamedEvent, void> {
   const decoder = new TextDecoder();
   let messages: EventSourceMessage[] = [];
   const parser = createParser({

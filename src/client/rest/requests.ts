@@ -7,13 +7,16 @@ import { untrustedCodes } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { crossesNetworkInClear, PlaintextGuard, servesPlaintext, tlsQuestion } from '../calls/plaintext-guard.ts';
-import { fetchTrusting } from './fetch-trusting.ts';
+import type { HttpBody, HttpClient, HttpResponse } from './http-client.ts';
+import { sendWithNode } from './node-client.ts';
 
 export interface OutgoingRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly query?: URLSearchParams;
   readonly body?: unknown;
+  /** A body that is already JSON, because `JSON.stringify` cannot write a number above 2^53 exactly. It replaces `body`. */
+  readonly json?: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** An error status whose body is still a result, such as 503 for the health report. */
   readonly expects?: number;
@@ -26,12 +29,16 @@ export interface OutgoingRequest {
 
 export interface RestResponse {
   readonly status: number;
-  readonly headers: Headers;
+  readonly headers: HttpResponse['headers'];
   /** Parsed JSON; `null` for an empty body. */
   readonly body: unknown;
 }
 
-export type FetchOptions = CallOptions & { readonly ca?: CaSource };
+export interface FetchOptions extends CallOptions {
+  readonly ca?: CaSource;
+  /** The default is `fetch`. A request that must trust `ca` always uses `node:https`. */
+  readonly httpClient?: HttpClient | undefined;
+}
 
 /** `fetch` fails with these reasons before a connection exists, so the member has not received the request. */
 const neverSent: ReadonlySet<string> = new Set([
@@ -61,10 +68,8 @@ const maxResponseBytes = 128 * 1024 * 1024;
  * The parts of a body. If `signal` is aborted while the last ones are decompressed, Node.js 20 never ends the stream by itself.
  * @throws the reason of the signal
  */
-export async function* partsOf(
-  body: ReadableStream<Uint8Array>,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array, void> {
+export async function* partsOf(body: HttpBody, signal: AbortSignal): AsyncGenerator<Uint8Array, void> {
+  if (!('getReader' in body)) return yield* body;
   const reader = body.getReader();
   const cancel = () => reader.cancel().catch(() => {});
   const release = onAbort(signal, cancel);
@@ -79,7 +84,7 @@ export async function* partsOf(
 }
 
 /** @throws Error if the body is too long, or the reason of the signal */
-export async function readText({ body }: Response, signal: AbortSignal): Promise<string> {
+export async function readText({ body }: HttpResponse, signal: AbortSignal): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   let sizeBytes = 0;
@@ -111,6 +116,9 @@ export async function request(url: string, rest: OutgoingRequest, options: Fetch
  */
 const uncached = { cache: 'no-store' } as const;
 
+/** A member never redirects. A redirect comes from another server, for example to a login page. */
+const withFetch: HttpClient = (url, sent) => fetch(url, { ...sent, redirect: 'manual', ...uncached });
+
 /** The process remembers the answers of at least half of this many addresses. */
 const maxGuards = 1_000;
 
@@ -121,7 +129,7 @@ export function send(
   rest: OutgoingRequest,
   options: FetchOptions,
   signal: AbortSignal,
-): Promise<Response> {
+): Promise<HttpResponse> {
   return withGuardedToken(url, options, signal, () => sendNow(url, rest, options, signal));
 }
 
@@ -129,15 +137,15 @@ export function send(
  * Sends a request, unless its token would cross the network unencrypted to an address that requires TLS. In that case,
  * the response to `tlsQuestion` takes the place of the request's response.
  */
-export async function withGuardedToken(
+async function withGuardedToken(
   url: string,
-  { authToken }: FetchOptions,
+  { authToken, httpClient }: FetchOptions,
   signal: AbortSignal,
-  sendRequest: () => Promise<Response>,
-): Promise<Response> {
+  sendRequest: () => Promise<HttpResponse>,
+): Promise<HttpResponse> {
   if (authToken === undefined || !crossesNetworkInClear(url)) return sendRequest();
   const guard = guardOf(url);
-  const refusal = await guard.findRefusal(() => askForTls(url, signal), signal);
+  const refusal = await guard.findRefusal(() => askForTls(url, httpClient, signal), signal);
   if (refusal) return refusal;
   try {
     const response = await sendRequest();
@@ -149,19 +157,25 @@ export async function withGuardedToken(
   }
 }
 
-async function askForTls(url: string, signal: AbortSignal): Promise<Response | null> {
-  const response = await sendNow(url, tlsQuestion, {}, signal);
+async function askForTls(
+  url: string,
+  httpClient: HttpClient | undefined,
+  signal: AbortSignal,
+): Promise<HttpResponse | null> {
+  const response = await sendNow(url, tlsQuestion, { httpClient }, signal);
   const { status, headers } = response;
   const text = await readText(response, signal);
-  return servesPlaintext(url, status, text, headers.get('location')) ? null : new Response(text, { status, headers });
+  return servesPlaintext(url, status, text, headers.get('location'))
+    ? null
+    : { status, headers, body: new Response(text).body };
 }
 
 function sendNow(
   url: string,
-  { method, path, query, body, headers }: OutgoingRequest,
-  { requestId, idempotencyKey, authToken, ca }: FetchOptions,
+  { method, path, query, body, json = JSON.stringify(body), headers }: OutgoingRequest,
+  { requestId, idempotencyKey, authToken, ca, httpClient = withFetch }: FetchOptions,
   signal: AbortSignal,
-): Promise<Response> {
+): Promise<HttpResponse> {
   const queryText = query?.toString() ?? '';
   const address = `${url}${path}${queryText === '' ? '' : `?${queryText}`}`;
   const sent = {
@@ -169,19 +183,16 @@ function sendNow(
     signal,
     headers: {
       accept: 'application/json',
-      ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+      ...(json === undefined ? {} : { 'content-type': 'application/json' }),
       ...(requestId === undefined ? {} : { 'x-request-id': requestId }),
       ...(idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey }),
       ...(authToken === undefined ? {} : { authorization: `Bearer ${authToken}` }),
       ...headers,
     },
-    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+    ...(json === undefined ? {} : { body: json }),
   };
   const trusted = /^https:/i.test(url) && caIn(ca);
-  // A member never redirects. A redirect comes from another server, for example to a login page.
-  return globalThis.process && trusted
-    ? fetchTrusting(trusted, address, sent)
-    : fetch(address, { ...sent, redirect: 'manual', ...uncached });
+  return globalThis.process && trusted ? sendWithNode(address, sent, trusted) : httpClient(address, sent);
 }
 
 /** Only proxies send a date in `Retry-After`. A date counts as one second. */
@@ -194,7 +205,7 @@ function secondsIn(retryAfter: string | null): number | undefined {
 /** @throws RegistryError the member's error, or an error that explains a response of another server */
 export function read(
   url: string,
-  { status, headers }: Response,
+  { status, headers }: HttpResponse,
   text: string,
   { expects, returns = [] }: Pick<OutgoingRequest, 'expects' | 'returns'> = {},
 ): RestResponse {
@@ -256,7 +267,7 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
       details: { url, code, problem },
     });
   }
-  if (causeName === 'HTTPParserError') {
+  if (causeName === 'HTTPParserError' || /^HPE_/.test(reason)) {
     const hint = 'It may be the gRPC port; REST has port 8500 by default.';
     return new RegistryError('not_found', `${url} does not speak HTTP/1.1. ${hint}`, { details: { url } });
   }

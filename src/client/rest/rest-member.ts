@@ -29,6 +29,7 @@ import type {
 import type { SourceChange, SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import type { CaSource, ClientTransport, RemoteMember } from '../calls/member.ts';
 import { parseEvents } from './events.ts';
+import type { HttpClient } from './http-client.ts';
 import { MemberUrl } from './member-url.ts';
 import { failureOf, type OutgoingRequest, type RestResponse, read, readText, request, send } from './requests.ts';
 
@@ -36,14 +37,14 @@ const represented = { prefer: 'return=representation' } as const;
 
 const claimFields = ['state', 'ttl'] as const;
 
-/** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
-function restMember(given: string, ca: CaSource): RemoteMember {
+/** One member over REST. */
+function restMember(given: string, ca: CaSource, httpClient: HttpClient | undefined): RemoteMember {
   const address = new MemberUrl(given);
 
   async function respond(options: CallOptions = {}, rest: OutgoingRequest): Promise<RestResponse> {
     const url = address.current;
     try {
-      return await request(url, rest, { ...options, ca });
+      return await request(url, rest, { ...options, ca, httpClient });
     } catch (error) {
       // Errors that a member sent have no URL.
       const { code, details } = error as RegistryError;
@@ -83,7 +84,7 @@ function restMember(given: string, ca: CaSource): RemoteMember {
     const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
     const url = address.current;
     try {
-      const response = await send(url, rest, { ...options, ca }, signal).catch((error: unknown) => {
+      const response = await send(url, rest, { ...options, ca, httpClient }, signal).catch((error: unknown) => {
         // An aborted signal means that the first event did not arrive in time, so the member may hang.
         address.failed(url, signal.aborted);
         throw error;
@@ -248,11 +249,11 @@ function restMember(given: string, ca: CaSource): RemoteMember {
  */
 const eventStream = { accept: 'text/event-stream, application/json' } as const;
 
-export const restTransport: ClientTransport = {
+export const restTransportOver = (httpClient?: HttpClient): ClientTransport => ({
   connect(address, ca) {
     // A URL with a password is rejected, because error messages show the URL.
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && parseUrl(address) !== null;
-    if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca);
+    if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca, httpClient);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw invalidParameter(
       'members',
@@ -262,7 +263,10 @@ export const restTransport: ClientTransport = {
   addressOf: ({ rest_address }) => rest_address,
   isLocal: isLoopbackUrl,
   isAsSafe: (address, discovered) => isHttps(discovered) || !isHttps(address),
-};
+});
+
+/** This transport uses `fetch`, so it works in Node.js, browsers and other runtimes. */
+export const restTransport: ClientTransport = restTransportOver();
 
 /** The scheme of a URL is case-insensitive. */
 function isHttps(url: string): boolean {

@@ -1,6 +1,7 @@
 /** This file sends every request of a member to an issuer of JWTs, directly or through the proxy in `HTTPS_PROXY`. */
 
-import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
+import { Readable } from 'node:stream';
+import { sendWithNode } from '../../client/rest/node-client.ts';
 import { parseProxy, proxyFailure, proxyFor } from '../../shared/base/https-proxy.ts';
 import { trusting } from '../../shared/base/trust.ts';
 
@@ -27,6 +28,16 @@ export async function fetchFromIssuer(url: string, request: IssuerRequest, ca: s
 /** Returns whether a response says only that the issuer cannot serve the request now. It then proves nothing about a token. */
 export function isOutage({ status }: Response): boolean {
   return status >= 500 || status === 408 || status === 429;
+}
+
+/** The `fetch` of Node.js has no option for a CA. */
+async function fetchTrusting(ca: string, url: string, request: IssuerRequest): Promise<Response> {
+  const { status, headers, body } = await sendWithNode(url, request, ca);
+  const stream = body && (Readable.toWeb(Readable.from(body)) as ReadableStream);
+  return new Response(stream, {
+    status,
+    headers: Object.entries(headers.all).map(([name, value]) => [name, String(value)]),
+  });
 }
 
 /** The proxy only opens a tunnel. The member checks the issuer's certificate itself. */

@@ -1,22 +1,13 @@
 import type { z } from 'zod';
 import { Ending } from '../../client/calls/ending.ts';
-import { caIn } from '../../client/calls/member.ts';
-import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
-import {
-  type FetchOptions,
-  failureOf,
-  type OutgoingRequest,
-  readText,
-  send,
-  withGuardedToken,
-} from '../../client/rest/requests.ts';
+import { type FetchOptions, failureOf, type OutgoingRequest, readText, send } from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
 import { OriginError } from '../origin-error.ts';
 
 export interface ConsulResponse {
   readonly status: number;
   readonly text: string;
-  readonly headers?: Headers;
+  readonly headers?: Pick<Headers, 'get'>;
 }
 
 export interface SendOptions {
@@ -26,15 +17,6 @@ export interface SendOptions {
 }
 
 export const exampleConsulUrl = 'http://consul.internal:8500';
-
-/** A request body that is already JSON, because `JSON.stringify` cannot write a number above 2^53 exactly. */
-export class JsonText {
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
-}
 
 /** Calls Consul's API, at Consul itself or at a member. Manifest's own client cannot, because these errors are plain text. */
 export class ConsulApi {
@@ -60,7 +42,7 @@ export class ConsulApi {
     const timeoutMs = this.#options.timeoutMs && this.#options.timeoutMs + waitMs;
     const ending = new Ending([signal], timeoutMs);
     const exchange = async () => {
-      const response = await sendExactly(url, request, this.#options, ending.signal);
+      const response = await send(url, request, this.#options, ending.signal);
       return { status: response.status, text: await readText(response, ending.signal), headers: response.headers };
     };
     const outcome: ConsulResponse | RegistryError = await exchange()
@@ -98,22 +80,6 @@ export class ConsulApi {
   async read<T>(path: string, schema: z.ZodType<T>): Promise<T | null> {
     return readBody(await this.call({ method: 'GET', path }), schema);
   }
-}
-
-function sendExactly(
-  url: string,
-  request: OutgoingRequest,
-  options: FetchOptions,
-  signal: AbortSignal,
-): Promise<Response> {
-  const { method, path, body } = request;
-  if (!(body instanceof JsonText)) return send(url, request, options, signal);
-  const { authToken, ca } = options;
-  const headers = { 'content-type': 'application/json', ...(authToken && { authorization: `Bearer ${authToken}` }) };
-  const sent = { method, signal, headers, body: body.text };
-  const trusted = /^https:/i.test(url) && caIn(ca);
-  if (trusted) return fetchTrusting(trusted, url + path, sent);
-  return withGuardedToken(url, options, signal, () => fetch(url + path, { ...sent, redirect: 'manual' }));
 }
 
 /** @returns `null` unless the response is a success with JSON that fits the schema */

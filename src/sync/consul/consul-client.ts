@@ -3,6 +3,7 @@ import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep, systemFacilities } from '../../client/calls/facilities.ts';
+import { responseOf } from '../../client/rest/node-client.ts';
 import type { OutgoingRequest } from '../../client/rest/requests.ts';
 import { backoffMs, jittered } from '../../shared/base/backoff.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
@@ -59,10 +60,8 @@ export class ConsulClient extends ConsulApi {
     const ending = new Ending([signal], timeoutMs);
     try {
       const response = await this.#open(request, ending.signal);
-      const headers = new Headers();
-      for (const [name, value] of Object.entries(response.headers))
-        if (name.startsWith('x-consul-') || name === 'retry-after') headers.set(name, String(value));
-      return { status: response.statusCode ?? 0, text: await text(response), headers };
+      const { status, headers } = responseOf(response, ending.signal);
+      return { status, text: await text(response), headers };
     } catch (error) {
       const hasTimedOut = ending.signal.aborted && !signal?.aborted;
       throw hasTimedOut

@@ -8,12 +8,10 @@ afterEach(() => void vi.useRealTimers());
 
 /** Each item takes as many milliseconds as it says. A negative item fails after that time. */
 function start(items: readonly number[], isTerminal = false) {
-  const seen = { err: '', begun: [] as number[], reported: [] as number[] };
+  const seen = { progress: [] as string[], begun: [] as number[], reported: [] as number[] };
   const signals = new EventEmitter();
-  const writeError = (text: string) => {
-    seen.err += text;
-  };
-  const outcome = inBulk(items, { isTerminal, signals, writeError } as unknown as CommandIo, {
+  const showProgress = isTerminal ? (text: string) => seen.progress.push(text) : undefined;
+  const outcome = inBulk(items, { signals, showProgress } as unknown as CommandIo, {
     unit: 'things',
     limit: 2,
     async run(item) {
@@ -34,15 +32,20 @@ test('limits the concurrency, and reports in the order of the items', async () =
   const { seen, signals, outcome } = start([3_000, 10, 20]);
   expect(seen.begun).toEqual([3_000, 10]);
   await vi.advanceTimersByTimeAsync(3_000);
-  expect([await outcome, seen.reported, seen.err, signals.eventNames()]).toEqual(['done', [3_000, 10, 20], '', []]);
+  expect([await outcome, seen.reported, seen.progress, signals.eventNames()]).toEqual([
+    'done',
+    [3_000, 10, 20],
+    [],
+    [],
+  ]);
 });
 
 test('shows the progress on a terminal after a second, and clears it', async () => {
   const { seen } = start([10, 1_500], true);
   await vi.advanceTimersByTimeAsync(999);
-  expect(seen.err).toBe('');
+  expect(seen.progress).toEqual([]);
   await vi.advanceTimersByTimeAsync(501);
-  expect(seen.err).toBe('\r\x1b[K1 of 2 things done\r\x1b[K');
+  expect(seen.progress).toEqual(['1 of 2 things done', '']);
 });
 
 test('finishes the running items after a signal, and begins no other', async () => {

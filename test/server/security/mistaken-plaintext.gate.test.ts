@@ -7,7 +7,7 @@ import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts'
 import { ManifestClient } from '../../../src/client/index.ts';
 import { Access } from '../../../src/server/api/access/access.ts';
 import { MemberChoice } from '../../../src/server/gateway/xds/member-choice.ts';
-import { ConsulApi, JsonText } from '../../../src/sync/consul/consul-api.ts';
+import { ConsulApi } from '../../../src/sync/consul/consul-api.ts';
 import { regionTransport } from '../../../src/sync/regions/region-transport.ts';
 import { startForwarder } from '../../agent/forward/bench.ts';
 import { runPython } from '../../harness/python.ts';
@@ -74,7 +74,7 @@ async function openXdsStream({ grpc }: Addresses): Promise<void> {
 }
 
 async function writeKeyExactly({ url }: Addresses): Promise<void> {
-  const request = { method: 'PUT', path: '/v1/kv/limit', body: new JsonText('1') } as const;
+  const request = { method: 'PUT', path: '/v1/kv/limit', json: '1' } as const;
   throwUnlessOk(await new ConsulApi([url], { authToken }, '').send(request));
 }
 

@@ -32,7 +32,6 @@ const columns: readonly Column<AuditEntry>[] = [
 
 export function addAuditCommand(program: CommandWithHelp, io: CommandIo): void {
   addOperatorOptions(program.command('audit'))
-    .summary('show who used or tried admin operations')
     .description(
       'Shows the admin operations of the whole cluster, latest first: who asked, from which address, and with which result. ' +
         'It needs the cluster secret, or a token with the right "admin".',

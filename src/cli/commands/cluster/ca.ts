@@ -7,7 +7,6 @@ import type { CommandWithHelp } from '../../terminal/help.ts';
 
 export function addCaCommand(program: CommandWithHelp, io: CommandIo): void {
   addSecretOptions(program.command('ca'))
-    .summary('print the CA that clients need for TLS')
     .description(
       'Prints the certificate of the CA of a cluster with --secure or --tls auto, in PEM. The CA is derived from the cluster secret, so ' +
         'no member has to run. The certificate is public: you can give it to any client. Import it only into a separate ' +

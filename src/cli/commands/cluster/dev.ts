@@ -64,7 +64,6 @@ const notSecure = new Option('--secure [VALUE]')
 export function addDevCommand(program: CommandWithHelp, io: CommandIo): void {
   program
     .command('dev')
-    .summary('start a registry on this machine, for development')
     .description('Starts a registry with three members on this machine and shows what happens in the cluster.')
     .option('--nodes <COUNT>', 'number of members: 1, 3, 5 or 7', '3')
     .addOption(notNodes)

@@ -9,6 +9,7 @@ import { ConsulApi, readBody } from '../../../sync/consul/consul-api.ts';
 import { checksOf, type DoctorCheck, needsCredentials } from '../../cluster/checks.ts';
 import { type StatusView, survey, viewsOf } from '../../cluster/member-views.ts';
 import { checkServices } from '../../cluster/service-checks.ts';
+import { httpClient } from '../../options/command-transport.ts';
 import { addConnectionOptions, type ConnectionFlags, readCa } from '../../options/connection-options.ts';
 import { parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -30,7 +31,6 @@ const columns: readonly Column<DoctorCheck>[] = [
 
 export function addDoctorCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('doctor'))
-    .summary('check all members, and name each problem and its fix')
     .description(
       'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +
         'connections to the others. Also checks the leader, the versions, whether DNS and TLS settings differ, and how many failures the cluster tolerates. ' +
@@ -55,7 +55,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
     await writeBundle(flags.bundle, [], given);
   const all = await survey(given, flags, timeoutMs);
   const apiAt = ({ address, options }: StatusView): ConsulApi =>
-    new ConsulApi([address], { ...options, ca: readCa(flags) }, 'use a token that may read');
+    new ConsulApi([address], { ...options, ca: readCa(flags), httpClient }, 'use a token that may read');
   const [first] = all.verified;
   if (first) await requireReports(first);
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));

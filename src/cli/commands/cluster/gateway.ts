@@ -8,7 +8,8 @@ import type { GatewayOptions, RunningGateway } from '../../../server/serve-gatew
 import { version } from '../../../shared/base/runtime/version.ts';
 import { adviseOnBrackets } from '../../../shared/base/text/brackets.ts';
 import { endpointText } from '../../../shared/replicated/endpoints.ts';
-import { caOption, readCa } from '../../options/connection-options.ts';
+import { caOption } from '../../options/connection-flags.ts';
+import { readCa } from '../../options/connection-options.ts';
 import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes, usageError } from '../../terminal/exit-codes.ts';
@@ -34,7 +35,6 @@ const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']
 export function addGatewayCommand(program: Command): void {
   program
     .command('gateway')
-    .summary('run a REST proxy in front of a cluster')
     .description(
       'Runs a REST proxy in front of a cluster, for example next to your services. It stores no data. The members check tokens.',
     )

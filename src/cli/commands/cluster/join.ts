@@ -21,7 +21,6 @@ export function addJoinCommand(program: Command, io: CommandIo): void {
     .command('join')
     .argument('<ADDRESS>', 'HOST:PORT of the peer port of the member that issued the invitation')
     .argument('<INVITATION>', 'from "chora-manifest member invite" or "chora-manifest member replace"')
-    .summary('run a new member of a cluster, with an invitation')
     .description(
       'Joins a cluster and runs the new member until SIGTERM or Ctrl+C. The member gets its name, the cluster secret and the ' +
         'inherited options from the cluster, and stores them in its data directory. To restart the member, run the same command again.',

@@ -58,7 +58,6 @@ const validOption = ['--valid-minutes <MINUTES>', 'how long the invitation can b
 export function addMemberCommand(program: CommandWithHelp, io: CommandIo): void {
   const member = program
     .command('member')
-    .summary('add, replace, remove or drain a member, or make it the leader')
     .description('Changes the members of the cluster while it runs.')
     .addExamples(`
   Add a member. This prints a command, which you run on the new machine:

@@ -40,7 +40,6 @@ const columns: readonly Column<ListedNode>[] = [
 export function addNodesCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('nodes')
-    .summary('list, invite and remove hosts with an agent')
     .description(
       'Lists the nodes, with the number of instances that each agent has registered. A node is unhealthy if its agent has ' +
         'stopped sending heartbeats, or if a check of the node fails. "chora-manifest status" says which of the two, and shows ' +

@@ -8,7 +8,6 @@ import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-code
 export function addSecretCommand(program: Command, io: CommandIo): void {
   program
     .command('secret')
-    .summary('create the shared secret of a cluster')
     .description(
       'Creates a file with a new cluster secret, with which members authenticate each other. All members need the same secret. An existing file is not changed.',
     )

@@ -7,7 +7,6 @@ import { exitWithParentFlag } from '../../terminal/stop-signals.ts';
 export function addServeCommand(program: Command): void {
   const command = program
     .command('serve')
-    .summary('run one member of a cluster, for production')
     .description(
       'Runs one member of a cluster until SIGTERM or Ctrl+C. It writes its log to standard output: readable lines to a terminal, and JSON lines to a pipe or a file.',
     )

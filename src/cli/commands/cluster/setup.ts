@@ -30,7 +30,6 @@ export function addSetupCommand(program: Command, io: CommandIo): void {
     .argument('[INVITATION]', 'from the first "setup", "member invite", "member replace" or "nodes invite"')
     // The action counts the arguments, so that no error quotes an invitation.
     .allowExcessArguments()
-    .summary('set up this machine as a member or as a host with an agent')
     .description(
       'Founds a secured cluster, restores a lost one, or uses an invitation to add this machine as a member or as a host with an agent. The command ' +
         'writes the files, enables the systemd unit, and waits until it serves. Without systemd, it prints the command to run. ' +

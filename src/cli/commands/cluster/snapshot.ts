@@ -82,7 +82,6 @@ export function addSnapshotCommand(program: CommandWithHelp, io: CommandIo): voi
         '<FILE>',
         'the backup; inspect and restore also accept the data directory of a stopped member, and restore a folder of backups',
       )
-      .summary('back up the registry, check a backup, or restore it')
       .description(
         'save     writes a backup of the running registry to FILE\n' +
           'inspect  verifies FILE and shows what it contains\n' +
@@ -123,7 +122,6 @@ With "chora-manifest dev", save needs no options in its folder. A dev cluster ca
 export function addRecoverCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('recover')
-    .summary('begin a new cluster with the data of a remaining member')
     .description(
       'If half of the members or more are lost for good, this command begins a new cluster with the data of one stopped member. ' +
         'It does not change the old data directory. Stop all members first.',

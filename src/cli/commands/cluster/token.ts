@@ -104,7 +104,6 @@ ${example("create billing --write 'billing,billing-*'")}
 export function addTokenCommand(program: CommandWithHelp, io: CommandIo): void {
   const token = program
     .command('token')
-    .summary('create, list, update and delete tokens')
     .description('Manages the tokens of clients. It needs the cluster secret, or a token with the right "admin".')
     .addExamples(
       `\n  $ chora-manifest token create billing --write 'billing,billing-*'\n  $ chora-manifest token list\n`,

@@ -14,7 +14,6 @@ const columns: readonly Column<IdentityRecord>[] = [
 
 export function addWhoAmICommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('whoami'))
-    .summary('show the name and the rights of your token')
     .description('Shows the name under which the registry knows your token, its rights, and when it expires.')
     .addExamples(
       `\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n`,

@@ -35,7 +35,6 @@ export function addApplyCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('apply')
     .argument('<FILE...>', 'YAML, JSON or HCL file with services, a directory of such files, or - for standard input')
-    .summary('register the services in a file, which stay until they are removed')
     .description(
       'Registers services that cannot register themselves, such as a database. They need no heartbeats. They stay until you ' +
         'deregister them, even if you remove them from the file. You can repeat the command: an unchanged entry changes nothing. ' +

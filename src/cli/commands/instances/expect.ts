@@ -18,7 +18,6 @@ export function addExpectCommand(program: CommandWithHelp, io: CommandIo): void 
   addConnectionOptions(program.command('expect'))
     .argument('<NAME>', 'name of the service')
     .argument('<COUNT>', 'how many instances should serve; 0 retires the service')
-    .summary('state how many instances of a service should serve')
     .description(
       'Sets the usual number of instances of a service, which ends the alarm for lost instances that you will not replace. ' +
         'If fewer instances serve than COUNT, the others count as failed after ten minutes. Later starts and stops change the number again, ' +

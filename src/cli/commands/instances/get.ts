@@ -24,7 +24,6 @@ export function addGetCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(addFilterOptions(program.command('get'), ['leader', 'environment', 'datacenter']), recordFormats)
     .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of one instance')
-    .summary('show the instances of one service')
     .description('Shows the instances of one service, healthy ones first. With an ID, shows only that instance.')
     .addExamples(`
   $ chora-manifest get billing

@@ -30,7 +30,6 @@ export function addHistoryCommand(program: CommandWithHelp, io: CommandIo): void
   const command = program
     .command('history')
     .argument('[NAME...]', 'show only these services')
-    .summary('show past changes')
     .description(
       'Shows past changes of the matching instances, the latest first. The registry keeps them for 30 days by default. ' +
         'The table also shows events of the registry itself, such as a restart; with a filter, it shows only the events that explain a change. ' +

@@ -53,7 +53,6 @@ export function addImportCommand(program: CommandWithHelp, io: CommandIo): void 
   addConnectionOptions(program.command('import'))
     .addArgument(new Argument('<SOURCE>', 'kind of the other registry').choices(['consul']))
     .argument('<URL>', "address of Consul's HTTP API; set CONSUL_HTTP_TOKEN if Consul needs a token")
-    .summary('copy the services, checks and keys of a running Consul')
     .description(
       'Copies the services and keys of a running Consul, without changing anything in Consul. Members probe the HTTP, TCP and gRPC checks ' +
         'whose targets Consul shows. For other checks, only the status is copied: repeat the command to keep it current. ' +

@@ -23,7 +23,6 @@ export function addListCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('list')
     .argument('[NAME...]', 'list only these services')
-    .summary('list the registered instances')
     .description(
       'Lists the registered instances, sorted by name and id. With several filters, all of them must match.',
     );

@@ -19,7 +19,6 @@ const columns: readonly Column<Preview>[] = [
 export function addPreviewsCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('previews')
-    .summary('list the previews with their own services')
     .description(
       'Lists the previews, the oldest first, with their base and the services that they run themselves. ' +
         'AGE is the time since the oldest instance of a preview registered.',

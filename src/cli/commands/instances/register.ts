@@ -69,7 +69,6 @@ export function addRegisterCommand(program: CommandWithHelp, io: CommandIo, trai
     .argument('[NAME]', 'name of the service')
     .argument('[COMMAND...]', 'the command to run (with --keep-alive)')
     .usage('[options] [NAME] [--keep-alive -- COMMAND…]')
-    .summary('register an instance of a service')
     .description(
       'Registers an instance of a service and prints its id. The registry removes an instance after 60 seconds without a ' +
         'heartbeat, unless it has checks that pass, or is permanent. With --keep-alive, this command starts your service, ' +

@@ -22,7 +22,6 @@ export function addSearchCommand(program: CommandWithHelp, io: CommandIo): void 
   const command = program
     .command('search')
     .argument('<TASK...>', 'what you want to do, in a few words')
-    .summary('find the services that can do a task')
     .description(
       'Finds services by their names, descriptions, tags and tools, and shows the best match first. It shows one instance of ' +
         'each service, and only services that are up.',

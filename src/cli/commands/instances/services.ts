@@ -39,7 +39,6 @@ const minimumColumn: Column<ServiceSummary> = {
 export function addServicesCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('services')
-    .summary('list the services with their versions')
     .description(
       'Lists all services with the number of instances in each status and their versions, the newest first. STATUS is the verdict ' +
         'that "status" and "why" also give.',

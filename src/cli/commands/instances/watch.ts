@@ -24,7 +24,6 @@ export function addWatchCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('watch')
     .argument('[NAME...]', 'watch only these services')
-    .summary('show changes as they happen')
     .description(
       'Shows each change of the matching instances until you press Ctrl+C. If a member fails, the watch continues at another ' +
         'member: every change is shown exactly once. If the registry has no leader yet, the command waits for it. It ends if ' +

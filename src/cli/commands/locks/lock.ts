@@ -30,7 +30,6 @@ export function addLockCommand(program: CommandWithHelp, io: CommandIo, trailing
     .argument('<NAME>', 'name of the lock')
     .argument('[COMMAND...]', 'the command to run; no shell interprets it')
     .usage('[options] NAME -- COMMAND…')
-    .summary('run a command on one machine at a time')
     .description(
       'Waits for a lock, runs a command while it holds the lock, and then releases the lock. Clients get a lock in the ' +
         'order in which they asked for it. If the lock is lost, the command is ended before the next one can begin.',

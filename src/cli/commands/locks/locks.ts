@@ -30,7 +30,6 @@ export function addLocksCommand(program: CommandWithHelp, io: CommandIo): void {
     .command('locks')
     .argument('[NAME...]', 'name of one lock; after "revoke", the lock to take from its holder')
     .usage('[options] [NAME | revoke NAME]')
-    .summary('list the locks, or take one from its holder')
     .description(
       'Lists the locks that are held or waited for. With a NAME, also lists the clients that wait for that lock. ' +
         '"locks revoke NAME" takes a lock from its holder. The next client gets it when the holder has stopped, or when ' +

@@ -30,7 +30,6 @@ const columns: readonly Column<Region>[] = [
 export function addRegionsCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('regions')
-    .summary('list this region and the regions that it copies')
     .description(
       'Lists this region and its peer regions, with the nearest first. AGE is the time since the copy of a region was ' +
         'last known to equal that region. "sync manifest" adds a region, and "sources delete NAME" removes one.',

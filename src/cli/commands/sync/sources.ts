@@ -35,7 +35,6 @@ export function addSourcesCommand(program: CommandWithHelp, io: CommandIo): void
     .argument('[delete]', 'remove a source and its instances')
     .argument('[NAME]', 'the source to remove')
     .usage('[options] [delete NAME]')
-    .summary('list the sources that syncs write, or remove one')
     .description(
       'Lists the sources. A source has the instances that a sync copies from another system. "sources delete NAME" ' +
         'removes a source with all its instances. Stop its syncs first.',

@@ -7,7 +7,6 @@ import { addRegionSync } from './manifest.ts';
 export function addSyncCommand(program: CommandWithHelp, io: CommandIo): void {
   const sync = program
     .command('sync')
-    .summary('keep the services of Kubernetes, Consul or another region in the registry')
     .description(
       'Follows another system, and keeps its instances in a source of the registry. The instances stay when the ' +
         'command stops. A second process with the same --source waits as a standby.',

@@ -37,7 +37,6 @@ interface Target extends ServerUri {
 export function addXdsBootstrapCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('xds-bootstrap')
-    .summary('print the file with which gRPC clients find services')
     .description(
       'Prints the bootstrap file with which a gRPC client can dial xds:///NAME. Without --server or --gateway, the ' +
         'command asks the registry for the addresses of its members. Your own token is never written to the file.',
