@@ -79,10 +79,10 @@ test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
 );
 
 test('the installation on Linux starts a member that saves backups and stops cleanly', async () => {
-  const [prepare, start] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
+  const [prepare, start] = blocksIn(sectionOf('install.md', 'Without setup'), 'sh');
   await run(prepare);
   const [rest, grpc, peer] = await freePorts(3);
-  const shown = JSON.parse(local(blocksOf('linux.md', 'json')[0]));
+  const shown = JSON.parse(local(blocksOf('install.md', 'json')[0]));
   const addresses = { host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
   const options = { ...shown, ...addresses, peers: `node-1=127.0.0.1:${peer}` };
   writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
@@ -152,7 +152,7 @@ test.runIf(isLongRun)(
   'after the steps for a lost majority, the unit serves the old data without the lost members',
   async () => {
     await run('rm -rf /etc/manifest /var/lib/manifest');
-    const [prepare] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
+    const [prepare] = blocksIn(sectionOf('install.md', 'Without setup'), 'sh');
     await run(prepare);
     const secret = readFileSync(local('/etc/manifest/cluster-secret'), 'utf8').trim();
     const env = { MANIFEST_CLUSTER_ID: 'manifest', MANIFEST_CLUSTER_SECRET: secret };
@@ -166,7 +166,7 @@ test.runIf(isLongRun)(
 
     const [{ rest, grpc, peer } = {}] = cluster.members;
     const peers = cluster.members.map(({ peer }, i) => [`10.0.0.${i + 1}:8503`, `127.0.0.1:${peer}`]);
-    const shown = JSON.parse(adapted(local(blocksOf('linux.md', 'json')[0]), Object.fromEntries(peers)));
+    const shown = JSON.parse(adapted(local(blocksOf('install.md', 'json')[0]), Object.fromEntries(peers)));
     const options = { ...shown, host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
     writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
     const [moveAway, , recover, chown, start, invite] = blocksIn(

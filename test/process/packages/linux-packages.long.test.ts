@@ -1,4 +1,4 @@
-/** These tests follow docs/install.md and docs/linux.md in a root without Node.js. Each builds on those before it. */
+/** These tests follow docs/install.md in a root without Node.js. Each builds on those before it. */
 
 import { type ChildProcess, execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -114,7 +114,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   });
 
   test('the unit of the member serves the registration and the call by name of the tutorial', async () => {
-    const page = sectionOf('linux.md', 'Without setup');
+    const page = sectionOf('install.md', 'Without setup');
     const [prepare, start] = blocksIn(page, 'sh');
     await root.run(prepare);
     const options = { ...JSON.parse(blocksIn(page, 'json')[0] ?? ''), peers: 'node-1=10.0.0.1:8503' };
@@ -153,7 +153,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   });
 
   test('the unit of the agent runs beside the member, runs a script check, and reloads', async () => {
-    const section = sectionOf('linux.md', 'Without setup');
+    const section = sectionOf('install.md', 'Without setup');
     const variables = adapted(blocksIn(section, 'ini')[0] ?? '', {
       ',https://10.0.0.2:8500,https://10.0.0.3:8500': '',
     });

@@ -26,6 +26,7 @@ case $1 in
   is-*) [ -e "$2.\${1#is-}" ];;
   enable) touch "$2.enabled";;
   disable) rm "$2.enabled";;
+  reload) kill -HUP "$(cat "$2.active")";;
   *start)
     if [ "$2" = consul ]; then touch consul.active; fi
     if [ ! -e "$2.active" ]; then (flock 9; exec sh "$2.sh") 9>"$2.lock" >>journal 2>&1 </dev/null & echo $! >"$2.active"; fi;;
@@ -63,7 +64,9 @@ export class Machine {
     for (const unit of units) {
       const text = readFileSync(join(projectDirectory, `deploy/linux/${unit}.service`), 'utf8');
       const files = text.match(/(?<=^EnvironmentFile=-).*/gm) ?? [];
-      const script = `set -a; for file in ${files.join(' ')}; do [ ! -e $file ] || . $file; done
+      const directory = /^ConfigurationDirectory=(consul.*)/m.exec(text)?.[1];
+      const script = `${directory ? `install -d /etc/${directory}` : ''}
+        set -a; for file in ${files.join(' ')}; do [ ! -e $file ] || . $file; done
         exec ${asNobody} ${/^ExecStart=(.*)/m.exec(text)?.[1]}`;
       this.write(`run/${unit}.sh`, script.replaceAll(/ \/(?=etc|var)/g, ` ${this.root}/`));
     }

@@ -75,7 +75,7 @@ const servesPg = (host: number) =>
   });
 
 describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every user can read)', () => {
-  const [shown = ''] = blocksIn(sectionOf('linux.md', 'Set up three members'), 'sh');
+  const [shown = ''] = blocksIn(sectionOf('linux.md', '2. Set up three members'), 'sh');
   const found = shown.trim().replace('10.0.0.', network);
   let first: Machine;
   let second: Machine;
