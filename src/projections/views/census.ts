@@ -11,9 +11,9 @@ import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { Covers } from './subject.ts';
-import { countsAmong, covering, environmentsOf } from './subject.ts';
+import { countsAmong, covering, environmentsOf, nodeAmong } from './subject.ts';
 import { findEarlierRows } from './verdict/counted-once.ts';
-import { isOutsideProduction } from './verdict/needs.ts';
+import { isBesideProduction, isOutsideProduction } from './verdict/needs.ts';
 import { mayLackChecks } from './verdict/not-checked.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 /** The numbers of processes. `notChecked` counts the serving ones that nothing checks. */
@@ -22,6 +22,11 @@ export type Counts = Record<Status | 'serving' | 'notChecked', number>;
 /** The processes of one service in one environment. */
 interface Part extends Counts {
   readonly environment: Environment;
+}
+
+interface Needs {
+  readonly environment: Environment;
+  readonly dependencies: readonly string[];
 }
 
 export class Totals {
@@ -51,6 +56,8 @@ export class Census {
   /** The services that have no instance in production, where other services can need them. */
   readonly outsideProduction = new Set<string>();
   readonly inPreviews = new Set<string>();
+  /** The services that have dependencies in a lasting environment other than production, with those dependencies. */
+  readonly #needs = new Map<string, readonly Needs[]>();
   readonly #parts = new Map<string, readonly Part[]>();
   /** A service stays here until it has been counted, because several reports can run in turns, and each can be abandoned. */
   readonly #outdated = new Set<string>();
@@ -75,11 +82,25 @@ export class Census {
     return sum;
   }
 
+  /** Returns the listed services that an environment other than production needs, and in which they have no instance. */
+  *findingNeededElsewhere(catalog: ReadonlyCatalog): Sliced<ReadonlySet<string>> {
+    const found = new Set<string>();
+    for (const needs of this.#needs.values())
+      for (const { environment, dependencies } of needs) {
+        if (slice.isOver(dependencies.length)) yield;
+        for (const name of dependencies) if (catalog.service(name)?.sizeIn(environment) === 0) found.add(name);
+      }
+    return found;
+  }
+
   #store(name: string, parts: readonly Part[], service: ListedService | undefined): void {
     for (const part of this.#parts.get(name) ?? []) this.#count(name, part, -1);
     for (const part of parts) this.#count(name, part, 1);
     if (parts.length > 0) this.#parts.set(name, parts);
     else this.#parts.delete(name);
+    const needs = service ? needsBesideProduction(service) : [];
+    if (needs.length > 0) this.#needs.set(name, needs);
+    else this.#needs.delete(name);
     setMembership(this.doubtful, name, !!service && (!isPlainlyUp(service) || !!service.clashingSpellings()));
     setMembership(this.outsideProduction, name, !!service && isOutsideProduction(service));
     setMembership(this.inPreviews, name, !!service?.environments.some(isPreview));
@@ -93,6 +114,13 @@ export class Census {
     if (totals.services > 0) this.environments.set(part.environment, totals);
     else this.environments.delete(part.environment);
   }
+}
+
+function needsBesideProduction(service: ListedService): Needs[] {
+  return service.environments.filter(isBesideProduction).flatMap((environment) => {
+    const { dependencies } = nodeAmong(service, covering(environment));
+    return dependencies.length > 0 ? { environment, dependencies } : [];
+  });
 }
 
 function setMembership(names: Set<string>, name: string, isMember: boolean): void {

@@ -35,12 +35,11 @@ test.each([{}, production])('names the environment that has a service, and how t
   const refusal =
     "The service 'mail' has instances in production, but a caller in staging does not reach that environment.";
   for (const summary of [await summaryOf('mail', 'staging'), await summaryOf('shop')]) {
-    expect(summary).toContain('not running in staging');
+    expect(summary).toContain('mail is missing');
     expect(summary).toContain(refusal);
     expect(summary).toContain('manifest_shared: true');
   }
-  for (const environment of [undefined, 'production'])
-    expect(await summaryOf('mail', environment)).not.toContain('caller');
+  expect(await summaryOf('mail', 'production')).not.toContain('caller');
 });
 
 test.each([{}, production])('traces a failure in staging to a shared dependency: %o', async (metadata) => {

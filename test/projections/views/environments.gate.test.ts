@@ -51,6 +51,39 @@ test('reports a service that production needs and that runs only in staging', ()
   expect(problems()).toEqual([]);
 });
 
+test.each([
+  [staging, production],
+  [staging, {}],
+  [staging, { environment: 'development' }],
+  [{ environment: 'staging-qa' }, staging],
+  [{}, { environment: 'staging-qa' }],
+] as const)('reports a service as missing for a dependent with %o while it runs only with %o', (caller, called) => {
+  machine.register('ledger', 'a', called);
+  machine.register('billing', 'a', { ...caller, dependencies: ['ledger'] });
+  const verdict = { state: 'missing', ...production, ...caller };
+  expect(problems()).toMatchObject([{ service: 'ledger', kind: 'missing', dependents: ['billing'], verdict }]);
+  machine.register('ledger', 'b', caller);
+  expect(problems()).toEqual([]);
+});
+
+test.each([
+  [staging, { ...production, manifest_shared: true }],
+  [staging, { manifest_shared: true }],
+  [{ environment: 'pr-1-on-staging' }, production],
+  [{}, staging],
+] as const)('raises no alarm for a dependent with %o whose dependency runs with %o', (caller, called) => {
+  machine.register('ledger', 'a', called);
+  machine.register('billing', 'a', { ...caller, dependencies: ['ledger'] });
+  expect(problems()).toEqual([]);
+});
+
+test('raises no alarm in staging for a dependency that only the instances in production have', () => {
+  machine.register('ledger', 'a', production);
+  machine.register('billing', 'a', { ...production, dependencies: ['ledger'] });
+  machine.register('billing', 'b', staging);
+  expect(problems()).toEqual([]);
+});
+
 test('lists failures in production before outages in staging, and judges them by production alone', () => {
   const failing = [
     machine.register('a-staging', 'a', staging),

@@ -97,6 +97,15 @@ describe('a report on one environment', () => {
     expect((await why('pricing', 'staging')).summary).toMatch(/^pricing is up in staging, with no outage[^.]*\.$/);
   });
 
+  test('misses no dependency that a caller reaches by naming another environment', async () => {
+    const load = { environment: 'staging-perf', dependencies: ['db'] } as const;
+    world.start('load', load);
+    failCalls({ name: 'load', id: 'a', environment: 'staging-perf' }, 'db', 'a', true);
+    expect((await why('db', 'staging-perf')).verdict).toMatchObject({ needs_attention: false });
+    world.start('other', load);
+    expect((await why('db', 'staging-perf')).verdict).toMatchObject({ state: 'missing', needs_attention: true });
+  });
+
   test('names a caller from another environment only beside the failures of its own callers', async () => {
     world.start('load', { environment: 'staging-perf', dependencies: ['db'] });
     failCalls({ name: 'load', id: 'a', environment: 'staging-perf' }, 'db', 'a', true);

@@ -38,6 +38,7 @@ import {
   findingNeeds,
   isOutsideProduction,
   keyOfNeeds,
+  mattersFor,
 } from './needs.ts';
 import { onePerProcess } from './process-counts.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
@@ -154,7 +155,7 @@ export class Verdicts {
     const lasting = beyondPreviews(listed);
     const needs = yield* this.#findingNeeds(service, lasting, tallies);
     // The previews are added last, so that they change no verdict on another environment.
-    const present = this.#findPresent(service, tallies, needs, lasting !== undefined);
+    const present = this.#findPresent(service, tallies, needs);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
     const findings = placed(this.#calls?.get(service), present);
     for (const environment of tallies.keys()) present.add(environment);
@@ -170,9 +171,11 @@ export class Verdicts {
   }
 
   /** Returns the environments outside the previews in which a service runs, has failed or is needed. */
-  #findPresent(service: string, tallies: Tallies, needs: Environments, isListed: boolean): Environments {
-    const { rosters } = this.#records;
+  #findPresent(service: string, tallies: Tallies, needs: Environments): Environments {
+    const { rosters, sharing } = this.#records;
     const present: Environments = new Set([...tallies.keys()].filter((each) => !isPreview(each)));
+    // The members' default environment can be any environment, and they then share with all.
+    const servesPlainCallers = hasRival(present) || (present.size > 0 && sharing === 'all');
     for (const roster of rosters.of(service)) {
       const latest = roster.serving > 0 ? undefined : (roster.last ?? roster.vacancies.newest()?.of);
       if (!latest) continue;
@@ -190,7 +193,7 @@ export class Verdicts {
       // An environment whose callers get production's instances shares the verdict on those.
       const reach = reachOf(environment ?? 'plain', ofProduction);
       const isCovered = ofProduction.some((placed) => isWithin(reach, placed));
-      if (!isCovered && (!isListed || environment === 'production')) present.add(environment);
+      if (!isCovered && (environment || !servesPlainCallers)) present.add(environment);
     }
     // A kept claim leaves the callers without an environment in production, so they need a verdict there.
     if (hasRival(present) && !present.has(undefined) && keepsClaim(this.#records, service, 'production'))
@@ -292,16 +295,16 @@ export class Verdicts {
     };
   }
 
-  /** Returns the environments that need the service. It skips the search if the answer cannot change a verdict. */
+  /** Returns the environments that need the service. It may omit those whose need cannot change a verdict. */
   *#findingNeeds(service: string, listed: ListedService | undefined, tallies: Tallies): Sliced<Environments> {
     const { catalog } = this.#records;
     const isEnding = [...tallies].some(
       ([key, { serving, terminating }]) => serving === 0 && terminating > 0 && !isPreview(key),
     );
-    if (listed && !isEnding && !isOutsideProduction(listed)) return new Set();
-    const needs = yield* findingNeeds(catalog, service);
-    for (const { environment } of (yield* this.findingLostDependents()).get(service) ?? []) {
-      needs.add(environment);
+    const matters = listed ? mattersFor(this.#records, listed, !isEnding && !isOutsideProduction(listed)) : () => true;
+    const needs = yield* findingNeeds(catalog, service, matters);
+    for (const { environment, dependent } of (yield* this.findingLostDependents()).get(service) ?? []) {
+      if (matters(environment, dependent)) needs.add(environment);
       if (slice.isOver()) yield;
     }
     return needs;

@@ -54,8 +54,11 @@ export function* distinctIn(groups: readonly Iterable<string>[]): Iterable<strin
     }
 }
 
+/** Whether the need of a dependent service in one environment counts. */
+export type Matters = (environment: Environment | undefined, dependent: string) => boolean;
+
 /** Returns the environments of the listed instances that depend on a service. What a preview lacks raises no alarm. */
-export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
+export function* findingNeeds(catalog: ReadonlyCatalog, name: string, matters: Matters): Sliced<Environments> {
   const needs: Environments = new Set();
   const known = catalog.dependents.of(name);
   // Small dependents come first. They often show all needs, so that the instances of a large dependent are not read.
@@ -64,9 +67,11 @@ export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<En
     if (slice.isOver()) yield;
     if (dependent.name === name) continue;
     const environments = environmentsOf(dependent);
-    if (environments.every((each) => needs.has(each))) continue;
+    const open = environments.filter((each) => !needs.has(each) && matters(each, dependent.name));
+    if (open.length === 0) continue;
     if (known && environments.length === 1) needs.add(environments[0]);
-    else if (known || dependent.node().dependencies.includes(name)) yield* addingNeedsOf(dependent, name, needs);
+    else if (known || dependent.node().dependencies.includes(name))
+      yield* addingNeedsOf(dependent, name, new Set(open), needs);
   }
   for (const each of needs) if (isPreview(each)) needs.delete(each);
   return needs;
@@ -90,14 +95,37 @@ export function keyOfNeeds(catalog: ReadonlyCatalog, name: string): string | nul
 }
 
 /** The instances are read, because only those in staging may have the dependency, for example for a new feature. */
-function* addingNeedsOf(dependent: ListedService, name: string, needs: Environments): Sliced<void> {
-  const open = new Set(environmentsOf(dependent).filter((each) => !needs.has(each)));
+function* addingNeedsOf(dependent: ListedService, name: string, open: Environments, needs: Environments): Sliced<void> {
   for (const instance of dependent.headers()) {
     const { environment, dependencies = [] } = instance.registration.metadata;
     if (dependencies.includes(name) && open.delete(environment)) needs.add(environment);
     if (open.size === 0) return;
     if (slice.isOver(1 + dependencies.length)) yield;
   }
+}
+
+/**
+ * Returns which needs can change a verdict on a service that runs outside the previews. A dependent that reports calls to
+ * another environment has named that environment in its lookups, so it lacks nothing in its own.
+ * @param isSettled is true if the instances of the service give the verdicts on their own environments and on production
+ */
+export function mattersFor({ calls }: Records, service: ListedService, isSettled: boolean): Matters {
+  let crossing: ReadonlySet<string> | undefined;
+  return (environment, dependent) => {
+    if (!environment || !isBesideProduction(environment) || service.sizeIn(environment) > 0) return !isSettled;
+    crossing ??= new Set(
+      Array.from(
+        calls?.callReports.crossingTo(service.name) ?? [],
+        ({ caller }) => `${caller.name} ${caller.environment}`,
+      ),
+    );
+    return !crossing.has(`${dependent} ${environment}`);
+  };
+}
+
+/** Returns whether an environment has alarms of its own, and is not production. */
+export function isBesideProduction(environment: Environment | undefined): boolean {
+  return environment !== undefined && environment !== 'production' && !isPreview(environment);
 }
 
 /** Returns whether all instances name an environment, and none names production. */
