@@ -1,6 +1,8 @@
+import { append } from '../../shared/base/groups.ts';
 import { memoize } from '../../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { PastChange } from '../../shared/model/history.ts';
+import { findRepeatedProcesses, maxGroupedIds } from '../../shared/replicated/drains/processes.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
@@ -20,8 +22,8 @@ export interface ChangeGroup {
   readonly latest: RegistryEvent;
   readonly earliest: RegistryEvent;
   readonly count: number;
-  /** The ids of the instances that changed. */
-  readonly ids: ReadonlySet<string>;
+  /** The latest version of each instance that changed, by its service and id. */
+  readonly instances: ReadonlyMap<string, Instance>;
   /** Who made the changes; `undefined` unless all changes have the same actor. */
   readonly actor: string | undefined;
   /** The change of the node's own instance, if the group is the drain of a node or its end. */
@@ -40,25 +42,26 @@ export function* groupingChanges(
   combines: boolean,
   maxGroups: number,
 ): Sliced<readonly ChangeGroup[]> {
-  const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
+  const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { instances: Map<string, Instance> })[] =
+    [];
   const byKind = new Map<string, (typeof groups)[number]>();
   const classify = combines ? yield* preparingClassifier(events) : undefined;
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
     const { kind = '', ofNode } = classify?.(event) ?? {};
     const { name, id } = event.instance.registration;
-    const key = ofNode ? `${name}/${id}` : id;
+    const key = `${name}/${id}`;
     const group = byKind.get(kind);
     if (group && Math.abs(group.earliest.atMs - event.atMs) <= maxGapMs) {
       group.earliest = event;
       group.count++;
       if (group.actor !== event.actor) group.actor = undefined;
-      group.ids.add(key);
+      if (!group.instances.has(key)) group.instances.set(key, event.instance);
       continue;
     }
     if (groups.length === maxGroups) break;
-    const ids = new Set([key]);
-    const begun = { latest: event, earliest: event, count: 1, ids, actor: event.actor, ofNode };
+    const instances = new Map([[key, event.instance]]);
+    const begun = { latest: event, earliest: event, count: 1, instances, actor: event.actor, ofNode };
     groups.push(begun);
     if (combines) byKind.set(kind, begun);
   }
@@ -232,7 +235,8 @@ function differences(before: Metadata, after: Metadata): unknown[] {
 
 /** @param filter the filter that the changes match */
 export function toPastChange(group: ChangeGroup, filter: InstanceFilter): PastChange {
-  const { latest, earliest, count, ids, actor, ofNode } = group;
+  const { latest, earliest, count, instances, actor, ofNode } = group;
+  const repeats = countRepeats(instances);
   const shown = ofNode ?? latest;
   const { type, record } = toChangeEvent(shown, filter);
   const { changed = [] } = record;
@@ -247,11 +251,20 @@ export function toPastChange(group: ChangeGroup, filter: InstanceFilter): PastCh
     record,
     before: shown.previous && earlierValues(shown.previous, changed),
     count,
-    instances: ids.size,
-    service_instances: ofNode ? null : (latest.serviceSize ?? null),
+    instances: instances.size - repeats,
+    // An event has only the number of the service's ids, which says nothing about its processes.
+    service_instances: ofNode || repeats > 0 ? null : (latest.serviceSize ?? null),
     first_revision: earliest.revision,
     first_at: formatTimestamp(earliest.atMs),
   };
+}
+
+/** Returns how many of the ids belong to a process for which another id stands. */
+function countRepeats(instances: ChangeGroup['instances']): number {
+  if (instances.size < 2 || instances.size > maxGroupedIds) return 0;
+  const byService = new Map<string, Instance[]>();
+  for (const instance of instances.values()) append(byService, instance.registration.name, instance);
+  return [...byService.values()].flatMap(findRepeatedProcesses).reduce((sum, ids) => sum + ids.length - 1, 0);
 }
 
 function earlierValues(previous: Instance, changed: readonly string[]): Partial<InstanceRecord> {

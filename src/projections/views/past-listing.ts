@@ -1,10 +1,10 @@
 import { isServing } from '../../shared/replicated/conditions.ts';
 import { addressOf } from '../../shared/replicated/drains/addresses.ts';
-import { findRepeatedProcesses } from '../../shared/replicated/drains/processes.ts';
+import { findRepeatedProcesses, maxGroupedIds } from '../../shared/replicated/drains/processes.ts';
 import { locatedOf } from '../../shared/replicated/drains/servers.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { Covers } from './subject.ts';
-import { type ListedIds, maxGroupedIds } from './verdict/surplus-ids.ts';
+import type { ListedIds } from './verdict/surplus-ids.ts';
 
 /** The instances of one service at some time of its history. It knows which of their ids belong to one process. */
 export class PastListing implements ListedIds {

@@ -53,16 +53,16 @@ function stateIn(
   const instances = { serving: 0, draining: 0, starting: 0, unknown: 0, failed: 0 };
   for (const verdict of verdicts) {
     const { serving, failed, starting = 0 } = verdict;
-    const tally = tallies?.get(namedEnvironmentOf(verdict));
+    const idle = tallies?.get(namedEnvironmentOf(verdict))?.idle;
     instances.serving += serving;
     instances.failed += failed;
-    if (!tally) continue;
+    if (!idle) continue;
     // An instance that starts during its drain counts as draining, and one that has no result yet as unknown.
-    const unready = Math.max(0, starting - tally.unchecked.size);
-    const restarting = Math.min(unready, tally.unhealthyInDrain);
+    const unready = Math.max(0, starting - idle.unchecked);
+    const restarting = Math.min(unready, idle.unhealthyInDrain);
     instances.starting += unready - restarting;
-    instances.draining += tally.draining + tally.terminating + restarting;
-    instances.unknown += tally.unknown;
+    instances.draining += idle.leaving + restarting;
+    instances.unknown += idle.unknown;
   }
   const { state = 'stopped', min_up, needs_attention } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
   const isPartlyDown = !needs_attention && verdicts.some((each) => each.needs_attention && each.failed > 0);

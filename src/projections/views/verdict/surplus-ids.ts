@@ -1,7 +1,7 @@
 import { append } from '../../../shared/base/groups.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
-import { findRepeatedProcesses } from '../../../shared/replicated/drains/processes.ts';
+import { findRepeatedProcesses, maxGroupedIds } from '../../../shared/replicated/drains/processes.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 
@@ -24,9 +24,6 @@ const cache = new WeakMap<ListedIds, { revision: number; size: number; ids: Surp
 export function findSurplusIds(service: ListedService | undefined): SurplusIds {
   return service?.declaresMinimum && canHaveSurplusIds(service) ? groupIds(service) : none;
 }
-
-/** Grouping the ids of a larger service after each of its changes would block the member, so its reports count ids. */
-export const maxGroupedIds = 2_000;
 
 /** Returns the ids that no report counts, because another id stands for the same process. */
 export function findEarlierIds(service: ListedIds | undefined): SurplusIds {

@@ -45,12 +45,12 @@ export interface Tally {
   drained: TopN<Drained> | null;
   /** The greatest minimum that an instance declares, or 0. */
   minUp: number;
+  /** The metrics show these counts of the processes that do not serve. The other such counts are those of ids. */
+  readonly idle: IdleProcesses;
   /** The instances that no longer serve because their source ends them. */
   terminating: number;
   /** The ids of the other unhealthy instances. */
   readonly unhealthy: string[];
-  /** How many of those drain. */
-  unhealthyInDrain: number;
   unserved: Unserved | null;
   hasLeader: boolean;
   /** The instances that are marked as shared, and how many of them serve. */
@@ -58,6 +58,15 @@ export interface Tally {
   sharedServing: number;
   /** When the oldest serving candidate registered. The time is infinite without such a candidate. */
   candidateSinceMs: number;
+}
+
+interface IdleProcesses {
+  /** The processes that are up and drain, or that their source ends. */
+  leaving: number;
+  unhealthyInDrain: number;
+  unknown: number;
+  /** How many of the unknown processes wait for the first result of a check. */
+  unchecked: number;
 }
 
 /** The instances without an environment have the key `undefined`. */
@@ -86,7 +95,7 @@ export function emptyTally(): Tally {
     drained: null,
     minUp: 0,
     unhealthy: [],
-    unhealthyInDrain: 0,
+    idle: { leaving: 0, unhealthyInDrain: 0, unknown: 0, unchecked: 0 },
     unserved: null,
     hasLeader: false,
     shared: 0,
@@ -218,7 +227,7 @@ function countShared(instance: Row, tally: Tally): void {
 function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds, earlier: SurplusIds): void {
   const only = tightest?.get(environmentOf(instance));
   if (!only || only.spelling === instance.registration.consulName) countForMinimum(instance, tally, surplus);
-  const { registration, maintenance } = instance;
+  const { registration } = instance;
   const { name, id, middle, end } = registration;
   if (tally.minUp > 0) tally.mayHaveWorkers ||= end.includes(serverKey) || middle.includes(serverKey);
   const { serves, hasFailed } = standingOf(instance);
@@ -230,19 +239,30 @@ function count(instance: Row, tally: Tally, tightest: Tightest, surplus: Surplus
     tally.serving++;
     if (earlier.has(id)) tally.repeats++;
     else if (isRowNotChecked(registration)) tally.notChecked++;
-    return;
-  }
+  } else countIdle(instance, tally, earlier.has(id) ? 0 : 1);
+}
+
+/** @param processes is 0 if another id stands for the process of the instance */
+function countIdle(instance: Row, tally: Tally, processes: 0 | 1): void {
+  const { registration, maintenance } = instance;
+  const { id } = registration;
+  const { hasFailed } = standingOf(instance);
+  const { idle } = tally;
   if (maintenance?.draining) {
     tally.drained ??= new TopN(maxDrained, isListedBefore);
     tally.drained.take({ registration: unpackRegistration(registration), maintenance });
-    if (hasFailed && !isTerminating(instance)) tally.unhealthyInDrain++;
+    if (hasFailed && !isTerminating(instance)) idle.unhealthyInDrain += processes;
   }
-  if (hasFailed && isTerminating(instance)) tally.terminating++;
-  else if (hasFailed) tally.unhealthy.push(id);
-  else if (isTakenAsUp(instance)) tally.draining++;
-  else {
+  if (hasFailed && !isTerminating(instance)) tally.unhealthy.push(id);
+  else if (hasFailed || isTakenAsUp(instance)) {
+    tally[hasFailed ? 'terminating' : 'draining']++;
+    idle.leaving += processes;
+  } else {
     tally.unknown++;
-    if (conditionOf(instance).health === 'unchecked') tally.unchecked.add(id);
+    idle.unknown += processes;
+    if (conditionOf(instance).health !== 'unchecked') return;
+    tally.unchecked.add(id);
+    idle.unchecked += processes;
   }
 }
 

@@ -98,6 +98,9 @@ const isPermanent = (listed: Listed): boolean =>
 const describe = (listed: Listed): Described =>
   'registration' in listed ? unpackRegistration(listed.registration) : listed;
 
+/** Grouping the ids of a larger service after each of its changes would block the member, so its reports count ids. */
+export const maxGroupedIds = 2_000;
+
 /** Returns the instances of each process that has several ids. It parses only the registrations that share an address. */
 export function findRepeatedProcesses<Each extends Listed>(instances: readonly Each[]): Each[][] {
   // Every instance from Consul's API is permanent.

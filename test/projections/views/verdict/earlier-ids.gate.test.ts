@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { makingOverview } from '../../../../src/projections/views/overview-maker.ts';
+import { findingServiceStates } from '../../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { parseService } from '../../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../../src/shared/consul/mapping.ts';
@@ -34,8 +35,13 @@ class Programs extends Stage {
     this.check(host, status);
   }
 
-  check(host: number, status: 'passing' | 'critical'): void {
+  check(host: number, status: 'passing' | 'critical' | 'unknown'): void {
     for (const id of this.#idsOn(host)) this.report(`web/${id}`, status);
+  }
+
+  drainAll(host: number): void {
+    for (const id of this.#idsOn(host))
+      this.apply({ type: 'set-maintenance', name: 'web', id, draining: true, force: true });
   }
 
   /** Begins a safe restart, whose new process is not ready. */
@@ -178,4 +184,19 @@ test('up_history counts processes', () => {
     { at: startedAt, up: 2 },
     { at: failedAt, up: 1 },
   ]);
+});
+
+test('the metrics count a draining or unknown process once', () => {
+  const programs = runPrograms([2, 0, 2], 30);
+  programs.drainAll(0);
+  programs.check(2, 'unknown');
+  const { catalog, rosters } = programs.state;
+  const records = { catalog, rosters, history: programs.history.recent, nowMs: programs.wallMs };
+  expect(inOneGo(findingServiceStates(records)).services[0]?.instances).toEqual({
+    serving: 1,
+    draining: 1,
+    unknown: 1,
+    starting: 0,
+    failed: 0,
+  });
 });
