@@ -172,4 +172,15 @@ describeInBrowser('the choice of environment', () => {
     await choice(page).selectOption('staging');
     await expect.poll(listed).toEqual(['trial']);
   });
+
+  it('shows the locks of production although those of staging fill a page', async () => {
+    await using member = await startMemberWith([instance('web-p', 'production'), instance('web-s', 'staging')]);
+    const claim = (name: string, environment?: string) =>
+      call(member.url, 'PUT', `/v1/locks/${name}/claims/${name.padEnd(16, 'x')}`, { ttl: 600, environment });
+    await Promise.all([...Array.from({ length: 100 }, (_, at) => claim(`a-${at}`, 'staging')), claim('plain')]);
+    await using page = await openUi(member.url, { path: '/locks' });
+    await headline(page, '1 lock in production is in use.').waitFor();
+    await page.getByRole('link', { name: 'Locks in staging' }).click();
+    await headline(page, '100 locks in staging are in use.').waitFor();
+  });
 });

@@ -31,6 +31,7 @@ const kinds: Readonly<Record<Field, Kind>> = {
   name: filledText,
   claim_id: filledText,
   environment: filledText,
+  include_environment: filledText,
   state: filledText,
   owner: text,
   cursor: text,
@@ -57,7 +58,7 @@ export function checkRevocation(input: unknown): Revocation {
 }
 
 export function checkLocksQuery(input: unknown): LocksQuery {
-  return copyArguments(input, ['name', 'environment', 'limit', 'cursor']);
+  return copyArguments(input, ['name', 'environment', 'include_environment', 'limit', 'cursor']);
 }
 
 /** @throws RegistryError `validation_error` that names the field */

@@ -6,6 +6,7 @@ import type { HistoryQuery } from '../../shared/model/history.ts';
 import type { EnvironmentState } from '../../shared/model/overview.ts';
 import { isEnvironment } from '../../shared/replicated/environment-names.ts';
 import type { CatalogQuery } from '../../shared/replicated/queries/catalog-queries.ts';
+import { belongingTo } from '../../shared/replicated/queries/tags.ts';
 import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import { environmentInUrl, linkTo, replaceRoute, route } from '../route.ts';
 import { useView } from './use-view.ts';
@@ -22,15 +23,15 @@ export const hasChoice = computed(() => environments.value.some((each) => each.e
 /** The words " in staging" for a sentence that would be untrue of another environment. They are empty without one. */
 export const inEnvironment = computed(() => (hasChoice.value ? ` in ${environment.value}` : ''));
 
-/** Returns whether an instance, a lock or a verdict belongs to the chosen environment. */
+/** Returns whether an instance or a verdict belongs to the chosen environment. */
 export function isChosen({ environment: own = assumedEnvironment }: { readonly environment?: string | undefined }) {
   return own === environment.value;
 }
 
-/**
- * The filter for lookups and for locks. Unlike a report, a lookup of production omits what names no environment. So the
- * filter is empty for production, and the page must test each result with `isChosen`.
- */
+/** With this filter, the member selects the instances or the locks of the chosen environment. */
+export const chosenFilter = computed(() => belongingTo(environment.value));
+
+/** The filter of a lookup for traffic. It is empty for production, which a caller gets without naming it. */
 export const lookupFilter = computed(() =>
   environment.value === assumedEnvironment ? {} : { environment: environment.value },
 );

@@ -450,7 +450,7 @@ function argumentsOf({ method, args }: View, options: ReadOptions): readonly unk
   if (method === 'overview' || method === 'dependencies') return [{ ...Object(args[0]), ...options }];
   if (method !== 'list' && method !== 'getInstances') return [...args, options];
   // The pages show the further environments too, which a lookup omits unless it asks for them.
-  return [...args.slice(0, -1), { ...Object(args.at(-1)), include_environment: allEnvironments }, options];
+  return [...args.slice(0, -1), { include_environment: allEnvironments, ...Object(args.at(-1)) }, options];
 }
 
 function changesWithoutRevision({ method, args }: View): boolean {

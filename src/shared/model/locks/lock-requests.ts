@@ -82,9 +82,11 @@ const claimWait = claimKey.extend({
   state: knownClaimState.optional(),
   wait_seconds: waitSeconds,
 });
+export const includedInLocks = z.literal('production', 'can only be production');
 const locksQuery = z.strictObject({
   name: serviceName.optional(),
   environment,
+  include_environment: includedInLocks.optional(),
   limit: wholeFrom(1, maxLimit).optional(),
   cursor: locksCursor.optional(),
 });

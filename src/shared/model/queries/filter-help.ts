@@ -27,7 +27,7 @@ export const filterHelp: Readonly<Record<FilterParameter, FilterHelp>> = {
   include_environment: {
     option: { flag: 'include-environment', value: 'NAME' },
     description:
-      'also the instances of this further environment, such as pr-12-on-staging, and of its base; * includes all environments',
+      'also the instances of this further environment, such as pr-12-on-staging, and of its base; * includes all environments. With production in both filters, also the instances without an environment',
   },
   dependency: {
     option: { flag: 'dependency', value: 'SERVICE' },

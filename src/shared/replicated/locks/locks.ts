@@ -63,6 +63,8 @@ export interface LocksQuery {
   /** The exact name of the locks to return. */
   readonly name?: string | undefined;
   readonly environment?: string | undefined;
+  /** With `production` in both fields, the locks without an environment match too. */
+  readonly include_environment?: string | undefined;
   /** The page size, from 1 to 1000. The default is 100. */
   readonly limit?: number | undefined;
   /** The `next` value of the previous page. */

@@ -15,7 +15,8 @@ export interface InstanceFilter {
   readonly environment?: string | undefined;
   /**
    * Adds the instances of this further environment and of its base, or with `*` those of all environments. A lookup omits
-   * the further environments that it does not name.
+   * the further environments that it does not name. With `production` in both fields, the instances without an environment
+   * match too.
    */
   readonly include_environment?: string | undefined;
   readonly dependency?: string | undefined;

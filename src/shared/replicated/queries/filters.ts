@@ -14,7 +14,7 @@ import {
 import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import type { InstanceFilter, MetadataValue } from './catalog-queries.ts';
-import { carriesTag, isForLeaderOfProduction, isInEnvironment } from './tags.ts';
+import { acceptsUnlabelled, carriesTag, isInEnvironment } from './tags.ts';
 import { showsOwn, showsShared, type VisibleFilter } from './visible-filter.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
@@ -85,8 +85,6 @@ export function matchesShared(registration: SharedFields, filter: VisibleFilter)
   if (filter.metadata !== undefined && !hasMetadata(metadata, filter.metadata)) return false;
   return filter.tags?.every((tag) => carriesTag(metadata, tag)) ?? true;
 }
-
-const acceptsUnlabelled = (filter: VisibleFilter) => filter.includesUnlabelled || isForLeaderOfProduction(filter);
 
 /** The cache of results for one version range has at most this many versions. */
 const maxKnownVersions = 10_000;

@@ -4,7 +4,7 @@ import { isFurther } from '../../../shared/replicated/environment-names.ts';
 import { interfaceTypesOf } from '../../../shared/replicated/instance-header.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { isWithin } from '../../../shared/replicated/queries/filters.ts';
-import { isForLeaderOfProduction, namesEnvironment } from '../../../shared/replicated/queries/tags.ts';
+import { acceptsUnlabelled, namesEnvironment } from '../../../shared/replicated/queries/tags.ts';
 import type { Postings } from './postings.ts';
 import type { Profile } from './profiles.ts';
 
@@ -125,16 +125,8 @@ export class ValueIndexes {
   }
 
   /** Returns, for each indexed condition of the filter, the disjoint posting lists of the values that meet it. */
-  #conditionsOf({
-    tags,
-    dependency,
-    environment,
-    interface: type,
-    version,
-    metadata,
-    source,
-    leader,
-  }: InstanceFilter): readonly (readonly Postings<number>[])[] {
+  #conditionsOf(filter: InstanceFilter): readonly (readonly Postings<number>[])[] {
+    const { tags, dependency, environment, interface: type, version, metadata, source } = filter;
     const conditions: (readonly Postings<number>[])[] = [];
     const take = (kind: Kind, value: string | undefined) => {
       if (value === undefined) return;
@@ -143,7 +135,7 @@ export class ValueIndexes {
     };
     for (const tag of tags ?? []) take('tags', tag);
     take('dependencies', dependency);
-    if (!isForLeaderOfProduction({ leader, environment })) take('environment', environment);
+    if (!acceptsUnlabelled(filter)) take('environment', environment);
     take('interface', type);
     take('source', source);
     if (version !== undefined && this.#indexes.version.size <= maxVersionsAsked) conditions.push(this.#within(version));

@@ -14,6 +14,7 @@ import {
   maxClaims,
   maxClaimsPerLock,
 } from '../../../shared/replicated/locks/locks.ts';
+import { isForAllOfProduction } from '../../../shared/replicated/queries/tags.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { type BareLeases, type ClaimLease, type Counters, textOfLock } from './bare-leases.ts';
 
@@ -85,15 +86,13 @@ export class ClaimTable {
   }
 
   /** Returns a page of locks, sorted by name and environment. @param after the last lock of the previous page */
-  page(
-    { name, environment }: Pick<LocksQuery, 'name' | 'environment'>,
-    limit: number,
-    after?: LockKey,
-  ): LocksSelection {
+  page(query: Omit<LocksQuery, 'limit' | 'cursor'>, limit: number, after?: LockKey): LocksSelection {
+    const { name, environment } = query;
     const all = this.#sorted.all();
     const named = name === undefined ? all : all.slice(lowerBound(all, `${name} `), lowerBound(all, `${name}!`));
-    const ending = ` ${environment}`;
-    const matching = environment === undefined ? named : named.filter((text) => text.endsWith(ending));
+    const endings = isForAllOfProduction(query) ? [` ${environment}`, ' '] : [` ${environment}`];
+    const isWanted = (text: string): boolean => endings.some((ending) => text.endsWith(ending));
+    const matching = environment === undefined ? named : named.filter(isWanted);
     const begin = after ? lowerBound(matching, `${textOfLock(after)}\0`) : 0;
     const locks = matching.slice(begin, begin + limit).flatMap((text) => this.#listed(text) ?? []);
     return { locks, total: matching.length, hasMore: begin + limit < matching.length };

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { LocksPage } from '../../../shared/model/locks/lock-service.ts';
 import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
-import { hasChoice, inEnvironment, isChosen, lookupFilter } from '../../live/environment.ts';
+import { chosenFilter, environment, inEnvironment } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -17,13 +17,15 @@ import './locks.css';
 
 /** Claims do not change the revision, so the page reads the locks again at this interval. */
 const locksEveryMs = 1_000;
+const linksEveryMs = 5_000;
 
 /** A row names this many of the waiting clients. */
 const shownWaiting = 3;
 
 const Locks: PageComponent = ({ query }) => {
   const { name, cursor } = query;
-  const { value: found, error } = useView('locks', [{ ...lookupFilter.value, name, cursor }], locksEveryMs);
+  const { value: page, error } = useView('locks', [{ ...chosenFilter.value, name, cursor }], locksEveryMs);
+  const others = useOtherEnvironments(name);
   const identity = useIdentity();
   const [chosen, choose] = useState<LockRecord | null>(null);
   // If the rights are unknown, the button is offered, and the confirmation shows a refusal.
@@ -31,10 +33,7 @@ const Locks: PageComponent = ({ query }) => {
     identity === null ||
     (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment, lock.holder?.node));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;
-  if (!found) return <Loading />;
-  const page = { ...found, locks: found.locks.filter(isChosen) };
-  // An environment that has only locks is not part of the top bar's choice.
-  const others = new Set(found.locks.flatMap((lock) => (isChosen(lock) ? [] : (lock.environment ?? []))));
+  if (!page) return <Loading />;
   return (
     <div class="locks">
       <Headline page={page} query={query} />
@@ -64,13 +63,16 @@ const Locks: PageComponent = ({ query }) => {
 
 export default Locks;
 
+/** Returns the other environments of the first locks. An environment that has only locks is not part of the top bar's choice. */
+function useOtherEnvironments(name: string | undefined): ReadonlySet<string> {
+  const { value: all } = useView('locks', [{ name }], linksEveryMs);
+  return new Set(all?.locks.flatMap((lock) => lock.environment ?? []).filter((each) => each !== environment.value));
+}
+
 function Headline({ page, query }: { readonly page: LocksPage; readonly query: PageRoute['query'] }) {
-  // The total of several pages is that of production only if the cluster has no other environment.
-  const isPaged = page.next !== null || query.cursor !== undefined;
-  const hasTotal = isPaged && (!hasChoice.value || lookupFilter.value.environment !== undefined);
-  const total = hasTotal ? page.total : page.locks.length;
+  const { total } = page;
   const subject = total === 0 ? 'No lock' : counted(total, 'lock');
-  const filters = `${query.name ? ` named ${query.name}` : ''}${inEnvironment.value}${isPaged && !hasTotal ? ' on this page' : ''}`;
+  const filters = `${query.name ? ` named ${query.name}` : ''}${inEnvironment.value}`;
   return (
     <PageTitle showsAge headline={`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}>
       A lock is listed while a client holds it or waits for it, for example with{' '}

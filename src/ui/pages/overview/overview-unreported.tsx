@@ -3,7 +3,7 @@ import { formatList, punctuateList } from '../../../shared/base/text/formats.ts'
 import { isProbed, needsHeartbeats } from '../../../shared/replicated/checks/checks.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
-import { isChosen, lookupFilter } from '../../live/environment.ts';
+import { chosenFilter } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
@@ -12,13 +12,10 @@ import { linkTo } from '../../route.ts';
 
 const maxNames = 10;
 
-/** The page reads more instances than it names, because those of production can stand among others. */
-const maxRead = 200;
-
 /** Lists the instances whose status is unknown, because they wait for a heartbeat, a probe or their source. */
 export function Unreported({ total }: { readonly total: number }) {
-  const { value: unreported } = useView('list', [{ ...lookupFilter.value, status: 'unknown', limit: maxRead }]);
-  const instances = unreported?.instances.filter(({ metadata }) => isChosen(metadata)).slice(0, maxNames) ?? [];
+  const { value: unreported } = useView('list', [{ ...chosenFilter.value, status: 'unknown', limit: maxNames }]);
+  const instances = unreported?.instances ?? [];
   const others = instances.length > 0 ? total - instances.length : 0;
   const hasProbes = instances.some(({ checks }) => checks?.some(isProbed));
   const hasSources = instances.some(({ source }) => source !== undefined);

@@ -5,7 +5,7 @@ import { allDatacenters } from '../../../shared/replicated/datacenters.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
-import { isChosen, lookupFilter } from '../../live/environment.ts';
+import { chosenFilter } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
@@ -20,8 +20,7 @@ const shownCopies = 10;
 
 /** Lists the copies of a service from each peer region. They have no actions, because only their region can change them. */
 export function CopiesIn({ name, regions }: { readonly name: string; readonly regions: readonly SourceRecord[] }) {
-  const { value: found } = useView('getInstances', [name, { ...lookupFilter.value, datacenter: allDatacenters }]);
-  const instances = found?.filter(({ metadata }) => isChosen(metadata));
+  const { value: instances } = useView('getInstances', [name, { ...chosenFilter.value, datacenter: allDatacenters }]);
   if (!instances?.some(({ datacenter }) => datacenter !== undefined)) return null;
   return (
     <section class="copies" aria-label="In other regions">

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useMemo, useRef, useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../shared/model/dependencies.ts';
@@ -11,7 +11,14 @@ import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.t
 import { assumedEnvironment, type InstanceRecord } from '../../../shared/replicated/records.ts';
 import { toolCountIn } from '../../../shared/search/listed-tools.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
-import { environment, isChosen, lookupFilter, useCatalog, useHistory, useOverview } from '../../live/environment.ts';
+import {
+  chosenFilter,
+  environment,
+  lookupFilter,
+  useCatalog,
+  useHistory,
+  useOverview,
+} from '../../live/environment.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { Commands } from '../../parts/commands.tsx';
@@ -72,8 +79,7 @@ export default ServicePage;
 
 /** The page of one service, with its instances, changes, dependencies and watchers. */
 function Service({ name, query }: ServiceProps) {
-  const { value: found, error } = useView('getInstances', [name, lookupFilter.value], heartbeatsEveryMs);
-  const instances = useMemo(() => found?.filter(({ metadata }) => isChosen(metadata)) ?? null, [found]);
+  const { value: instances, error } = useView('getInstances', [name, chosenFilter.value], heartbeatsEveryMs);
   const { value: catalog } = useCatalog({ services: [name] });
   const { value: overview } = useOverview();
   const history = useHistory({ services: [name], grouped: true });

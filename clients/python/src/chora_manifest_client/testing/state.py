@@ -119,6 +119,7 @@ class Filter:
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
+        assumed = "production" if self.include_environment == "production" else None
         is_selected_as_serving = self.status == "serving" and is_serving(cast(ServiceRecord, record))
         return (
             (self.services is None or record["name"] in self.services)
@@ -128,7 +129,7 @@ class Filter:
             and self.source in (None, record.get("source"))
             and self.datacenter is None
             and self.instance_id in (None, record["id"])
-            and self.environment in (None, metadata.get("environment"))
+            and self.environment in (None, metadata.get("environment", assumed))
             and self.shows(metadata.get("environment"))
             and (self.interface is None or self.interface in record["interfaces"])
             and (self.dependency is None or self.dependency in metadata.get("dependencies", ()))

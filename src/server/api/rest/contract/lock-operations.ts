@@ -1,6 +1,11 @@
 /** This file declares the endpoints of locks. */
 
-import { claimId, knownClaimState, locksCursor } from '../../../../shared/model/locks/lock-requests.ts';
+import {
+  claimId,
+  includedInLocks,
+  knownClaimState,
+  locksCursor,
+} from '../../../../shared/model/locks/lock-requests.ts';
 import { querySchemas } from '../../../../shared/model/queries/query-schemas.ts';
 import { serviceName } from '../../../../shared/replicated/validation/registration-schemas.ts';
 import { operations } from '../../operations.ts';
@@ -127,7 +132,7 @@ export const listLocks = {
   path: '/locks',
   summary: 'List the locks',
   description: 'Returns the locks with their holders and queues. A lock exists only while it has a claim.',
-  query: ['name', 'environment', 'limit', 'cursor', 'consistency'],
+  query: ['name', 'environment', 'include_environment', 'limit', 'cursor', 'consistency'],
   ownParameters: [
     { in: 'query', name: 'name', schema: serviceName, description: 'Only locks with exactly this name.' },
     {
@@ -135,6 +140,12 @@ export const listLocks = {
       name: 'environment',
       schema: querySchemas.environment,
       description: 'Only locks of this environment.',
+    },
+    {
+      in: 'query',
+      name: 'include_environment',
+      schema: includedInLocks,
+      description: 'With production in both filters, also the locks without an environment.',
     },
     { in: 'query', name: 'cursor', schema: locksCursor, description: 'The value of next in the previous page.' },
   ],
