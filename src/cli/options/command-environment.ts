@@ -1,5 +1,6 @@
-/** `MANIFEST_ENVIRONMENT` puts a command into an environment: for its registrations, its changes, and `get` and `wait`. */
+/** `MANIFEST_ENVIRONMENT` puts a command into an environment: for its registrations, changes and reports, and `get` and `wait`. */
 
+import { checkedEnvironment } from '../../client/discovery/own-environment.ts';
 import { printable } from '../../shared/base/text/printable.ts';
 import { emptyVariableProblem, inOwnEnvironment } from '../../shared/model/own-environment.ts';
 import { environmentIn, environmentKey } from '../../shared/replicated/consul/meta.ts';
@@ -21,6 +22,16 @@ export function environmentOfCommand(): Environment | undefined {
   const [variable, environment] = [process.env.MANIFEST_ENVIRONMENT, namedEnvironment()];
   if (variable && !environment) throw usageError(`MANIFEST_ENVIRONMENT ${printable(environmentProblem(variable))}.`);
   return environment === 'production' ? undefined : environment;
+}
+
+/**
+ * Returns the environment that a report is about, or `undefined` if neither `--environment` nor the variable names one.
+ * @throws an error that names the flag or the variable, if its value is no environment
+ */
+export function environmentOfReport(flag: string | undefined): Environment | undefined {
+  return flag === undefined
+    ? (environmentOfCommand() ?? namedEnvironment())
+    : checkedEnvironment(flag, '--environment');
 }
 
 /**

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { run } from '../../cli/command-line.ts';
 import { call } from '../../harness/rest.ts';
@@ -70,4 +70,58 @@ test('the tools of MCP count processes, and report on the environment that the a
   });
   const { changes } = await ask('list_changes', staging);
   expect(new Set(changes.map(({ environment }: typeof staging) => environment))).toEqual(new Set(['staging']));
+});
+
+test('list_services and get_service report on the environment that the agent names', async () => {
+  const { ask } = await connectAgent(`${registry.url}/mcp`);
+  const list = async (environment: string) => (await ask('list_services', { environment })).services;
+  expect(await list('staging')).toMatchObject([
+    { service: 'geo', status: 'unhealthy', problem: 'down' },
+    { service: 'search', status: 'up' },
+  ]);
+  expect(await list('production')).toContainEqual(expect.objectContaining({ service: 'geo', status: 'up' }));
+  expect(await list('production')).not.toContainEqual(expect.objectContaining({ service: 'search' }));
+  const get = (service: string, environment: string) => ask('get_service', { service, environment });
+  expect(await get('geo', 'staging')).toMatchObject({ verdict: 'down', instances: [{ environment: 'staging' }] });
+  expect(await get('geo', 'production')).toMatchObject({ versions: [{ instances: 2, instances_up: 1 }] });
+  expect(await get('search', 'staging')).toMatchObject({ dependency_status: { geo: 'down' } });
+  expect(await get('search', 'production')).toMatchObject({
+    error: 'service_not_found',
+    message: expect.stringContaining('registered in production'),
+  });
+});
+
+interface Report {
+  readonly environment: string;
+  readonly overview: { readonly environment: string };
+  readonly services: readonly { readonly instances: number }[];
+}
+
+test.each([
+  ['status', (data: Report) => data.overview.environment],
+  ['why geo', (data: Report) => data.environment],
+  ['graph', (data: Report) => ({ 1: 'staging', 2: 'production' })[data.services[0]?.instances ?? 0]],
+])('%s reports on the environment of MANIFEST_ENVIRONMENT, unless the flag names another one', async (line, read) => {
+  const subjectWith = async (...flags: string[]) => {
+    // `run` restores the variable.
+    vi.stubEnv('MANIFEST_ENVIRONMENT', 'stage');
+    return read(JSON.parse(await print(...line.split(' '), '--json', ...flags)));
+  };
+  expect([await subjectWith(), await subjectWith('--environment', 'production')]).toEqual(['staging', 'production']);
+});
+
+test('a group of the timeline counts the ids of one process once', async () => {
+  const { body } = await call(registry.url, 'GET', '/v1/history?service=geo&environment=production&grouped=true');
+  expect(body.changes).toContainEqual(
+    expect.objectContaining({ type: 'registered', count: 4, instances: 2, service_instances: null }),
+  );
+});
+
+test.each([
+  ['environment=production', 0],
+  ['environment=production&include_environment=production', 4],
+  ['environment=staging&include_environment=production', 1],
+])('a list with %s has %i ids of geo', async (query, expected) => {
+  const { body } = await call(registry.url, 'GET', `/v1/services?service=geo&${query}`);
+  expect(body).toHaveLength(expected);
 });

@@ -1,4 +1,3 @@
-import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { writeLocally } from '../../../shared/base/text/phrases.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
@@ -20,6 +19,7 @@ import {
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { readPreviewNotes } from '../../cluster/preview-notes.ts';
+import { environmentOfReport } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -188,7 +188,7 @@ export function addStatusCommand(program: CommandWithHelp, io: CommandIo): void 
     )
     .option(
       '--environment <NAME>',
-      'show only the services of this environment, and those that it borrows or shares',
+      'show only the services of this environment, and those that it borrows or shares (default: MANIFEST_ENVIRONMENT)',
       once,
     )
     .addExamples(`
@@ -203,8 +203,7 @@ The exit code is 4 if no member in --url has a leader.
 }
 
 async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
-  const environment =
-    flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
+  const environment = environmentOfReport(flags.environment);
   const timeoutMs = parseDurationMs(flags.timeout, '--timeout');
   const views = await viewsOf(flags, timeoutMs);
   const status = chooseBestView(views, flags.url);

@@ -1,7 +1,7 @@
-import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import { inOneGo } from '../../../shared/base/slices.ts';
 import { findOnlyPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { nameQuestion } from '../../../shared/replicated/validation/meant-name.ts';
+import { environmentOfReport } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -23,7 +23,11 @@ export function addGraphCommand(program: CommandWithHelp, io: CommandIo): void {
     .summary('show which services depend on each other')
     .description('Shows which services depend on each other, with their health, missing services and cycles.')
     .option('--dependents', 'show the services that depend on NAME instead')
-    .option('--environment <NAME>', 'show only the services of this environment, with their verdicts there', once)
+    .option(
+      '--environment <NAME>',
+      'show only the services of this environment, with their verdicts there (default: MANIFEST_ENVIRONMENT)',
+      once,
+    )
     .addExamples(`
   $ chora-manifest graph
   $ chora-manifest graph billing
@@ -39,8 +43,7 @@ export function addGraphCommand(program: CommandWithHelp, io: CommandIo): void {
 }
 
 async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo): Promise<void> {
-  const environment =
-    flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
+  const environment = environmentOfReport(flags.environment);
   const client = await clientFor(flags);
   const received = await client.dependencies({ environment });
   // Scripts get all environments, as from the API, while a picture omits the previews.

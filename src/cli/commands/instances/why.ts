@@ -1,6 +1,7 @@
 import { formatDuration, formatList, formatLocalTime } from '../../../shared/base/text/formats.ts';
 import { joinPhrases, writeLocally } from '../../../shared/base/text/phrases.ts';
 import { type Explanation, listRows, type ShownRow } from '../../../shared/model/causes/explanation.ts';
+import { environmentOfReport } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
@@ -34,7 +35,11 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
         'It states first what the history has recorded, and calls a guess likely. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
-    .option('--environment <NAME>', 'consider only the instances that a caller in this environment reaches', once)
+    .option(
+      '--environment <NAME>',
+      'consider only the instances that a caller in this environment reaches (default: MANIFEST_ENVIRONMENT)',
+      once,
+    )
     .option('--stale', 'also works while the registry has no leader; the latest changes can be missing');
   addConnectionOptions(command, ['lines', 'json', 'yaml'])
     .addExamples(`
@@ -47,12 +52,9 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
 
 async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> {
   const at = flags.at === undefined ? undefined : new Date(parseTimeMs(flags.at, '--at')).toISOString();
+  const environment = environmentOfReport(flags.environment);
   const client = await clientFor(flags);
-  const explanation = await client.why(
-    name,
-    { at, environment: flags.environment },
-    { consistency: flags.stale ? 'stale' : undefined },
-  );
+  const explanation = await client.why(name, { at, environment }, { consistency: flags.stale ? 'stale' : undefined });
   io.write((await renderData(explanation, flags.output)) ?? renderExplanation(explanation, io));
 }
 

@@ -65,9 +65,10 @@ export async function latestRemovals(reader: McpReader, filter: InstanceFilter):
 export async function summariesOf(
   reader: McpReader,
   services: readonly string[],
+  environment?: string,
 ): Promise<Map<string, ServiceSummary>> {
   if (services.length === 0) return new Map();
-  const { value } = await reader.run(operations.catalog, { services });
+  const { value } = await reader.run(operations.catalog, { services, environment });
   return new Map(value.services.map((summary) => [summary.name, summary]));
 }
 
@@ -100,6 +101,10 @@ async function nearestInCatalog(reader: McpReader, name: string): Promise<string
   return undefined;
 }
 
+export function environmentPhraseOf({ environment }: InstanceFilter): string {
+  return environment ? ` in ${environment}` : '';
+}
+
 export async function notRegistered(
   reader: McpReader,
   name: string,
@@ -107,7 +112,7 @@ export async function notRegistered(
 ): Promise<RegistryError> {
   return new RegistryError(
     'service_not_found',
-    `No instance of service '${name}' is registered${regionsPhraseOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,
+    `No instance of service '${name}' is registered${environmentPhraseOf(filter)}${regionsPhraseOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,
     { details: { similar_service: await similarService(reader, name) } },
   );
 }

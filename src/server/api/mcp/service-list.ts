@@ -12,7 +12,8 @@ import type {
   InstanceFilter,
   ServiceHealth,
 } from '../../../shared/replicated/queries/catalog-queries.ts';
-import type { InstanceRecord, Metadata } from '../../../shared/replicated/records.ts';
+import { belongingTo } from '../../../shared/replicated/queries/tags.ts';
+import type { Environment, InstanceRecord, Metadata } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, likeCatalog, oneOfEachService, summariesOf } from './lookups.ts';
@@ -30,6 +31,7 @@ export const listedStatuses = ['up', 'down', 'unhealthy', 'unknown', 'missing'] 
 export interface ServiceListQuery {
   readonly status?: (typeof listedStatuses)[number] | undefined;
   readonly owner?: string | undefined;
+  readonly environment?: Environment | undefined;
   readonly datacenter?: string | undefined;
   readonly cursor?: string | undefined;
 }
@@ -72,6 +74,7 @@ async function pageOf(
   const last = rows.length > page.length ? page.at(-1) : undefined;
   const records = await oneOfEachService(reader, {
     ...filter,
+    ...belongingTo(query.environment),
     ...regionOf(query),
     services: page.map(({ service }) => service),
   });
@@ -108,14 +111,14 @@ function regionOf({ datacenter = localDatacenter }: ServiceListQuery): Pick<Cata
 async function* rowsOf(reader: McpReader, query: ServiceListQuery): AsyncGenerator<Row> {
   // The registry knows only the problems of its own region.
   if (regionOf(query).datacenter) return yield* otherRows(reader, query, new Map());
-  const { problems } = (await reader.run(operations.overview, undefined)).value;
+  const { problems } = (await reader.run(operations.overview, { environment: query.environment })).value;
   const byName = new Map(problems.map((problem) => [problem.service, problem]));
   const after = query.cursor === undefined ? { name: '', id: amongProblems } : parseCursor(query.cursor);
   if (after?.id !== amongProblems) return yield* otherRows(reader, query, byName);
   const names = [...byName.keys()].filter((name) => name > after.name).sort();
   for (let begin = 0; begin < names.length; begin += servicesPerPage) {
     const services = names.slice(begin, begin + servicesPerPage);
-    for (const row of await rowsOfOwner(reader, services, query.owner)) {
+    for (const row of await rowsOfOwner(reader, services, query)) {
       const { kind, verdict } = byName.get(row.service) ?? {};
       if (hasStatus({ ...row, verdict }, query)) yield { ...row, problem: kind, verdict };
     }
@@ -124,9 +127,13 @@ async function* rowsOf(reader: McpReader, query: ServiceListQuery): AsyncGenerat
 }
 
 /** Returns the rows of those of the services that have the owner. It includes services without instances. */
-async function rowsOfOwner(reader: McpReader, services: readonly string[], owner: string | undefined): Promise<Row[]> {
-  const summaries = await summariesOf(reader, services);
-  const removals = await latestRemovals(reader, { services: services.filter((name) => !summaries.has(name)) });
+async function rowsOfOwner(reader: McpReader, services: readonly string[], query: ServiceListQuery): Promise<Row[]> {
+  const { owner, environment } = query;
+  const summaries = await summariesOf(reader, services, environment);
+  const removals = await latestRemovals(reader, {
+    environment,
+    services: services.filter((name) => !summaries.has(name)),
+  });
   return services.flatMap((service): Row | [] => {
     const [summary, lastMetadata] = [summaries.get(service), removals.get(service)?.record.metadata];
     const owners = summary?.owners ?? [lastMetadata?.owner];
@@ -141,6 +148,7 @@ async function* otherRows(
   problems: ReadonlyMap<string, unknown>,
 ): AsyncGenerator<Row> {
   const conditions: CatalogQuery = {
+    environment: query.environment,
     ...regionOf(query),
     ...(query.owner !== undefined && { metadata: { owner: query.owner } }),
   };
@@ -159,6 +167,7 @@ async function* otherRows(
 async function* rowsFromInstances(reader: McpReader, query: ServiceListQuery): AsyncGenerator<Row> {
   const filter = {
     ...likeCatalog,
+    ...belongingTo(query.environment),
     ...regionOf(query),
     ...(query.owner !== undefined && { metadata: { owner: query.owner } }),
   };

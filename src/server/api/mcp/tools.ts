@@ -14,13 +14,21 @@ import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { belongingTo } from '../../../shared/replicated/queries/tags.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { serviceName } from '../../../shared/replicated/validation/registration-schemas.ts';
 import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import { operations } from '../operations.ts';
 import { downMatches } from './down-matches.ts';
-import { notRegistered, ownersOf, refusalOfSearch, summariesOf, unlessUnavailable } from './lookups.ts';
+import {
+  environmentPhraseOf,
+  notRegistered,
+  ownersOf,
+  refusalOfSearch,
+  summariesOf,
+  unlessUnavailable,
+} from './lookups.ts';
 import { changeOf, clusterEventOf, explanationOf } from './past.ts';
 import { readProblems } from './problems.ts';
 import type { McpReader } from './reader.ts';
@@ -124,6 +132,7 @@ export const tools: readonly AgentTool[] = [
         .optional()
         .describe('down selects all services with no instance that is up'),
       owner: querySchemas.q.optional().describe('Exact name of a team or person'),
+      environment,
       datacenter: datacenter.describe('Name of another region'),
       cursor: querySchemas.cursor.optional().describe('For the next page: next_cursor of the previous result'),
     },
@@ -135,6 +144,7 @@ export const tools: readonly AgentTool[] = [
     'Returns the instances of one service with their status, region and addresses, healthy ones first. Also returns its owner, its tools, its counts by version, and the status of its dependencies.',
     {
       service,
+      environment,
       datacenter,
       include_environment: querySchemas.include_environment.optional().describe('Such as staging-qa, or * for all'),
       tool_search: querySchemas.task.optional().describe('Returns only the tools that fit these words, best first'),
@@ -276,16 +286,18 @@ export async function readService(
   name: string,
   {
     datacenter,
+    environment,
     include_environment,
     ...toolQuery
-  }: ToolQuery & Pick<InstanceFilter, 'datacenter' | 'include_environment'> = {},
+  }: ToolQuery & Pick<InstanceFilter, 'datacenter' | 'environment' | 'include_environment'> = {},
 ): Promise<ToolOutput> {
-  const filter = { ...(datacenter && { datacenter }), ...(include_environment && { include_environment }) };
+  const environments = environment ? belongingTo(environment) : include_environment && { include_environment };
+  const filter = { ...(datacenter && { datacenter }), ...environments };
   const found = await reader.run(operations.instances, { name, filter });
   const [first, ...others] = found.value;
   const elsewhere = found.value.some(isTakenAsUp) ? undefined : await otherRegions(reader, name, filter);
   if (!first && elsewhere) {
-    const message = `No instance of service '${name}' is registered${regionsPhraseOf(filter) || ' in this region'}.`;
+    const message = `No instance of service '${name}' is registered${environmentPhraseOf(filter)}${regionsPhraseOf(filter) || ' in this region'}.`;
     throw new RegistryError('service_not_found', message, { details: elsewhere });
   }
   if (!first) throw await notRegistered(reader, name, filter);
@@ -293,11 +305,13 @@ export async function readService(
   // The dependency graph has only the local region, so it says nothing about the dependencies of a copy.
   const hasDependencies = records.some((record) => !record.datacenter && record.metadata.dependencies?.length);
   const dependencies = hasDependencies
-    ? await unlessUnavailable(readDependencies(reader, name, include_environment).catch(unlessBeyondReadLimit))
+    ? await unlessUnavailable(
+        readDependencies(reader, name, environment ?? include_environment).catch(unlessBeyondReadLimit),
+      )
     : undefined;
   const summaries = records.every((record) => record.datacenter)
     ? undefined
-    : await unlessUnavailable(summariesOf(reader, [name]).catch(unlessBeyondReadLimit));
+    : await unlessUnavailable(summariesOf(reader, [name], environment).catch(unlessBeyondReadLimit));
   const verdict = verdictBeside('up', summaries?.get(name)?.verdict, summaries?.get(name));
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
