@@ -36,10 +36,10 @@ export function receive(
       replica.calls.rejected(message);
       break;
     case 'snapshot-chunk':
-      snapshots.receiveChunk(from, message);
+      snapshots.incoming.receiveChunk(from, message);
       break;
     case 'snapshot-ack':
-      snapshots.receiveAck(from, message);
+      snapshots.outgoing.receiveAck(from, message);
       break;
     case 'member-report': {
       localCluster.heard(from, message, machine);

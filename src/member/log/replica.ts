@@ -11,6 +11,7 @@ import { isRaised } from '../context/running-level.ts';
 import { unavailable } from './call-errors.ts';
 import type { LogProgress } from './call-types.ts';
 import { LagDetector } from './lag-detector.ts';
+import type { OutgoingSnapshots } from './outgoing-snapshots.ts';
 import { PendingCalls } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
 import { type AppliedWrite, type ReplicatedLog, type StateMachine, upToDateMs } from './replicated-log.ts';
@@ -27,7 +28,7 @@ const maxApplyMs = 5;
 interface ReplicaParts {
   readonly machine: StateMachine;
   readonly proposals: Pick<Proposals, 'receive' | 'flush'>;
-  readonly snapshots: Pick<SnapshotKeeper, 'wanted' | 'takeIfDue'>;
+  readonly snapshots: Pick<SnapshotKeeper, 'takeIfDue'> & { readonly outgoing: Pick<OutgoingSnapshots, 'wanted'> };
   readonly founding: FoundingState & { readonly isFounded: boolean; hasLeft(id: NodeId): boolean };
   readonly load: { synced(durationMs: number): void; written(result: CommandResult, durationMs: number): void };
 }
@@ -156,7 +157,7 @@ export class Replica implements ReplicatedLog, LogProgress {
 
   #send({ messages, snapshotsWanted }: Ready): void {
     for (const message of messages) this.#context.send(message.to, message);
-    if (snapshotsWanted.length > 0) this.#parts.snapshots.wanted(snapshotsWanted);
+    if (snapshotsWanted.length > 0) this.#parts.snapshots.outgoing.wanted(snapshotsWanted);
   }
 
   /** Begins a write to the disk. The Raft core withholds the messages that depend on it until it has completed. */

@@ -3,8 +3,6 @@ import type { NodeId, RaftStatus } from '../../consensus/raft/types.ts';
 import type { LeaseClockReport, MemberReport } from '../../consensus/transport/transport.ts';
 import type { CallReportStore } from '../../projections/history/call-report-store.ts';
 import type { RefusalRecord } from '../../projections/history/refusal-record.ts';
-import { isLoopback } from '../../shared/base/loopback.ts';
-import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../shared/model/advice/expiry.ts';
 import { adviceOf, type Finding, has } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
@@ -19,10 +17,9 @@ import type {
   StatusOptions,
   Watcher,
 } from '../../shared/model/service.ts';
-import { type Endpoint, endpointOf } from '../../shared/replicated/endpoints.ts';
+import type { Endpoint } from '../../shared/replicated/endpoints.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { restorePauseMs } from '../../state/registry/locks/locks.ts';
-import { hashInSlices } from '../../state/registry/snapshot.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
@@ -37,6 +34,7 @@ import type { SnapshotKeeper } from '../log/snapshot-keeper.ts';
 import type { FoundingDriver } from '../membership/founding-driver.ts';
 import { isNewLearner, isRejoining, memberRoleOf, successorOf } from '../membership/membership-keeper.ts';
 import { CopyDetector } from './copy-detector.ts';
+import { diagnoseData } from './data-findings.ts';
 import {
   alertsIn,
   diagnose,
@@ -51,12 +49,14 @@ import {
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { limitFindings, type ReadSettings } from './limit-findings.ts';
 import type { LoadMeter } from './load-meter.ts';
+import { listMemberPorts } from './member-ports.ts';
 import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
 import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
 import type { ReplacementDetector } from './replacement-detector.ts';
 import { sourceFindings } from './source-findings.ts';
+import { StateHasher } from './state-hasher.ts';
 import { reportedOmissions, type XdsOmissions } from './xds-omissions.ts';
 
 /**
@@ -95,8 +95,6 @@ export interface ObservedParts extends Stores {
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
-type HashedState = ClusterStatus['state'];
-
 /** Builds the status and the health report from this member's own state and from the other members' reports. */
 export class LocalCluster implements ClusterService, Reports {
   /**
@@ -113,8 +111,7 @@ export class LocalCluster implements ClusterService, Reports {
   readonly #startedMs: number;
   readonly #reports: MemberReports;
   readonly #copies = new CopyDetector();
-  readonly #hashing: SharedWork<HashedState>;
-  #lastHashed: HashedState | null = null;
+  readonly #hasher: StateHasher;
   readonly #figures = new FigureKeeper();
   #load: LoadValues = [];
   /** The recent times at which this member took over from a failed leader. */
@@ -129,7 +126,7 @@ export class LocalCluster implements ClusterService, Reports {
       wallMs: () => context.facilities.clock.wallMs(),
       report: () => this.ownReport(),
     });
-    this.#hashing = new SharedWork(() => this.#hashState(), this.#pause);
+    this.#hasher = new StateHasher(context);
   }
 
   heard(from: NodeId, report: MemberReport, machine = ''): void {
@@ -211,10 +208,12 @@ export class LocalCluster implements ClusterService, Reports {
   /** Returns the report about this member that it sends to the other members. */
   ownReport(): MemberReport {
     const { settings, facilities, state, leadsSinceMs, guard } = this.#context;
-    const { replica, snapshots, leases, quotas } = this.#parts;
+    const { replica, snapshots, leases, quotas, checks } = this.#parts;
     const raft = this.#context.raft.status();
     const snapshot = snapshots.current;
-    const dataFindings = guard.run('status', () => [...this.#diagnoseData(), ...this.credentialFindings()]) ?? [];
+    const dataFindings =
+      guard.run('status', () => [...diagnoseData(this.#context, snapshots, checks), ...this.credentialFindings()]) ??
+      [];
     const clientFindings =
       guard.run('status', () => diagnoseClients(settings.nodeId, this.#parts, quotas.rejection)) ?? [];
     return {
@@ -271,30 +270,6 @@ export class LocalCluster implements ClusterService, Reports {
     return timesMs.filter((atMs) => atMs > this.#context.nowMs() - countedMs);
   }
 
-  /**
-   * Returns the problems with this member's files and probes. Only this member can see them, so it includes them in its
-   * report: an operator may ask any member for the status.
-   */
-  #diagnoseData(): readonly Finding[] {
-    const { settings, facilities } = this.#context;
-    const self = [settings.nodeId];
-    const findings: Finding[] = [];
-    // A member with missing files keeps running. A cleanup job may have deleted them on all machines, and then the only
-    // copy of the data is in memory.
-    const missing = facilities.missingFiles?.() ?? [];
-    const historyFailure = facilities.archive?.failure ?? null;
-    if (missing.length > 0) findings.push(finding('missing-files', self, missing));
-    // A failed history is reported only if no files are missing, because its advice is to restart the member.
-    else if (historyFailure !== null) findings.push(finding('history-failed', self, historyFailure));
-    const { discardReason } = this.#parts.snapshots;
-    if (discardReason) findings.push(finding('snapshots-discarded', self, discardReason));
-    if (facilities.areBackupsFailing?.()) findings.push(finding('backups-failing', self));
-    else if (facilities.keepsFewerBackups?.()) findings.push(finding('backups-deleted', self));
-    const { probeProblem } = this.#parts.checks;
-    if (probeProblem !== null) findings.push(finding('probes-failing', self, probeProblem));
-    return findings;
-  }
-
   featureLevelOf(id: NodeId): number | null {
     const heard = this.#reports.of(id);
     return heard?.reachable ? heard.report.featureLevel : null;
@@ -337,23 +312,8 @@ export class LocalCluster implements ClusterService, Reports {
     });
   }
 
-  /** The hosts and ports on which the members listen. The host is empty for this member's own ports. */
   get memberPorts(): readonly Endpoint[] {
-    const { ports = [], peers, restAddress, grpcAddress } = this.#context.settings;
-    const peerAddresses = [
-      ...(peers?.values() ?? []),
-      ...this.#context.standing.membership.joined.map(({ address }) => address),
-    ];
-    const reported = this.#reports.others.flatMap(([, { report, machine }]) =>
-      [report.restAddress, report.grpcAddress].flatMap((address) => {
-        const endpoint = endpointOf(address);
-        // A member that listens on all interfaces advertises `localhost` by default, so the sender's IP address is used
-        // instead.
-        return endpoint && isLoopback(endpoint.host) ? { ...endpoint, host: machine } : (endpoint ?? []);
-      }),
-    );
-    const configured = [restAddress, grpcAddress, ...peerAddresses].flatMap((address) => endpointOf(address) ?? []);
-    return [...ports.map((port) => ({ host: '', port })), ...configured, ...reported];
+    return listMemberPorts(this.#context, this.#reports);
   }
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {
@@ -389,7 +349,7 @@ export class LocalCluster implements ClusterService, Reports {
       failures_tolerated: situation.failuresTolerated,
       feature_level: state.position.featureLevel,
       members,
-      state: options.stateHash ? await this.#hashing.result() : shown,
+      state: options.stateHash ? await this.#hasher.result() : shown,
     };
   }
 
@@ -505,21 +465,4 @@ export class LocalCluster implements ClusterService, Reports {
     this.tick();
     return this.#figures.history(memberIds(this.#context.raft.status().membership));
   }
-
-  /**
-   * Hashes the state in slices. The state may change meanwhile, so the result names the index at which it was captured.
-   */
-  async #hashState(): Promise<HashedState> {
-    const state = await this.#context.wholeState();
-    const applied_index = state.appliedIndex;
-    const { revision } = state.position;
-    if (this.#lastHashed?.applied_index !== applied_index) {
-      const hash = await hashInSlices(state.capturing(), this.#pause);
-      this.#lastHashed = { applied_index, revision, hash };
-    }
-    return this.#lastHashed;
-  }
-
-  /** Yields to the event loop. */
-  readonly #pause = () => new Promise<void>((resolve) => this.#context.facilities.clock.after(0, resolve));
 }

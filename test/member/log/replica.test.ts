@@ -44,7 +44,7 @@ function memberBehind() {
       restore: async () => {},
     },
     proposals: { receive: () => {}, flush: () => false },
-    snapshots: { wanted: () => {}, takeIfDue: () => {} },
+    snapshots: { outgoing: { wanted: () => {} }, takeIfDue: () => {} },
     load: { synced: () => {}, written: () => {} },
     founding: { isFounded: true, isServing: true, findings: [], hasLeft: () => false },
   });

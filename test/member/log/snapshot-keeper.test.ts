@@ -52,12 +52,12 @@ async function emptyMember(freeDiskBytes?: () => number) {
 test('a received snapshot that the core has no use for does not stand in the way of the next', async () => {
   const { keeper, raft, acks, failures } = await emptyMember();
   raft.step(from.heartbeat({ from: 'b', term: 4 }));
-  keeper.receiveChunk('b', chunkOf(20, 4));
+  keeper.incoming.receiveChunk('b', chunkOf(20, 4));
   // This member is in term 5 before the chunk is stored, so the snapshot is of no use.
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
   await vi.waitFor(() => expect(acks(20)).toHaveLength(1), { timeout: 10_000 });
   expect(raft.status().commitIndex).toBe(0);
-  keeper.receiveChunk('c', chunkOf(30, 5));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5));
   await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
   await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
   expect(failures).toEqual([]);
@@ -67,9 +67,9 @@ test('a received snapshot that the core has no use for does not stand in the way
 test('a late chunk from an old leader does not interrupt the transfer in progress', async () => {
   const { keeper, raft, acks, failures } = await emptyMember();
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
-  keeper.receiveChunk('c', chunkOf(30, 5, 0, 2));
-  keeper.receiveChunk('b', chunkOf(20, 4));
-  keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5, 0, 2));
+  keeper.incoming.receiveChunk('b', chunkOf(20, 4));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5, 1, 2));
   await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
   expect(acks(20)).toMatchObject([{ rejected: true }]);
   expect(acks(30)).toMatchObject([{ nextChunkIndex: 1 }, { nextChunkIndex: 2 }]);
@@ -80,9 +80,9 @@ test('a late chunk from an old leader does not interrupt the transfer in progres
 test('keeps only a few chunks in memory while they wait for the disk', async () => {
   const { keeper, raft, acks } = await emptyMember();
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
-  for (let i = 0; i < 100; i++) keeper.receiveChunk('c', chunkOf(30, 5, 0, 2));
+  for (let i = 0; i < 100; i++) keeper.incoming.receiveChunk('c', chunkOf(30, 5, 0, 2));
   await vi.waitFor(() => expect(acks(30).length).toBeGreaterThanOrEqual(16), { timeout: 10_000 });
-  keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5, 1, 2));
   await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
   expect(acks(30)).toHaveLength(17);
   await keeper.close();
@@ -96,9 +96,9 @@ test.each([
   const { keeper, raft, acks, failures } = await emptyMember();
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
   const garbage = Buffer.from('garbage\n');
-  keeper.receiveChunk(sender, { ...chunkOf(20, term, 0, 2), data: garbage, chunkChecksum: checksum(garbage) });
-  keeper.receiveChunk(sender, chunkOf(21, term, 0, 2));
-  keeper.receiveChunk('c', chunkOf(30, 5));
+  keeper.incoming.receiveChunk(sender, { ...chunkOf(20, term, 0, 2), data: garbage, chunkChecksum: checksum(garbage) });
+  keeper.incoming.receiveChunk(sender, chunkOf(21, term, 0, 2));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5));
   await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
   expect(failures).toEqual([]);
   expect([...acks(20), ...acks(21)]).toMatchObject([{ rejected: true }, { rejected: true }]);
@@ -109,10 +109,10 @@ test.each([
 test('a follower waits with a snapshot that does not fit, and takes one that fits only into the reserve', async () => {
   const { keeper, raft, acks, failures } = await emptyMember(() => 2 ** 20);
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
-  keeper.receiveChunk('c', { ...chunkOf(20, 5, 0, 2), sizeBytes: 2 ** 30 });
+  keeper.incoming.receiveChunk('c', { ...chunkOf(20, 5, 0, 2), sizeBytes: 2 ** 30 });
   // The larger reserve makes backups and the history give way.
   await expect.poll(() => keeper.reserveBytes).toBe(2 ** 31);
-  keeper.receiveChunk('c', chunkOf(30, 5));
+  keeper.incoming.receiveChunk('c', chunkOf(30, 5));
   await expect.poll(() => raft.status().commitIndex).toBe(30);
   expect([acks(20), failures]).toEqual([[], []]);
   await keeper.close();

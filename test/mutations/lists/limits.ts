@@ -451,7 +451,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A hash includes an entry that is applied only in part',
-    file: 'src/member/status/local-cluster.ts',
+    file: 'src/member/status/state-hasher.ts',
     search: 'const state = await this.#context.wholeState();',
     replacement: 'const state = this.#context.state;',
     caughtBy: [{ test: 'test/member/status/local-cluster.gate.test.ts', named: 'hashes the state after an entry' }],

@@ -515,7 +515,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'After an interrupted snapshot transfer the receiver takes no more snapshots',
-    file: 'src/member/log/snapshot-keeper.ts',
+    file: 'src/member/log/incoming-snapshot.ts',
     search: '    if (this.#reception && this.#isObsolete(this.#reception)) this.#reception = null;\n',
     replacement: '',
     caughtBy: [
@@ -547,7 +547,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A late chunk from an old leader interrupts the snapshot transfer in progress',
-    file: 'src/member/log/snapshot-keeper.ts',
+    file: 'src/member/log/incoming-snapshot.ts',
     search: "    if (verdict.action === 'refuse') {\n",
     replacement: "    if (verdict.action === 'refuse') {\n      this.#reception = null;\n",
     caughtBy: [{ test: 'test/member/log/snapshot-keeper.test.ts', named: 'a late chunk from an old leader' }],
@@ -776,7 +776,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member replaces its data by a snapshot that its release cannot read',
-    file: 'src/member/log/snapshot-keeper.ts',
+    file: 'src/member/log/incoming-snapshot.ts',
     search: 'new CaptureDecoder(this.#context.settings.featureLevel)',
     replacement: 'new CaptureDecoder(Number.POSITIVE_INFINITY)',
     caughtBy: [

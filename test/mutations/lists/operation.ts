@@ -15,7 +15,7 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A pre-vote from a later term commits an entry that may still be replaced',
-    file: 'src/consensus/raft/roles/roles.ts',
+    file: 'src/consensus/raft/roles/voter.ts',
     search: ', ...known, ...hidden }',
     replacement: ', ...known }',
     caughtBy: [
@@ -83,7 +83,7 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Chunks that wait for a slow link are sent again',
-    file: 'src/member/log/snapshot-keeper.ts',
+    file: 'src/member/log/outgoing-snapshots.ts',
     search: "if (this.#context.facilities.transport.queuedBytes(peer, 'snapshots') === 0) ",
     replacement: '',
     caughtBy: [

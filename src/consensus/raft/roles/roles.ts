@@ -15,13 +15,14 @@ import type {
   VoteRequest,
   VoteResponse,
 } from '../types.ts';
-import { Campaign, grantsVote } from './election.ts';
+import { Campaign } from './election.ts';
 import { ElectionTimer } from './election-timer.ts';
 import { Leader } from './leader.ts';
 import { LeaderContact } from './leader-contact.ts';
 import { LeaderMessages, type MemberParts } from './leader-messages.ts';
 import { ReadRouter } from './read-router.ts';
 import type { ReadRequest } from './reads.ts';
+import { Voter } from './voter.ts';
 
 /** The state that belongs to the current role. It is replaced as a whole when the role changes. */
 type RoleState =
@@ -48,6 +49,7 @@ export class Roles {
   readonly #contact: LeaderContact;
   readonly #electionTimer: ElectionTimer;
   readonly #fromLeader: LeaderMessages;
+  readonly #voter: Voter;
   readonly #records = new PeerRecords(() => this.#membership);
   #state: RoleState = { role: 'follower' };
   #leaderId: NodeId | null = null;
@@ -63,6 +65,8 @@ export class Roles {
     this.#electionTimer = new ElectionTimer(parts.config);
     const host = {
       term: () => this.#term,
+      nowTick: () => this.#nowTick,
+      voted: () => this.#voted(),
       leader: () => this.leader,
       leaderId: () => this.#leaderId,
       isOnlyVoter: () => this.#isOnlyVoter,
@@ -72,6 +76,7 @@ export class Roles {
     };
     this.reads = new ReadRouter(host, parts.config);
     this.#fromLeader = new LeaderMessages(host, parts, this.#contact);
+    this.#voter = new Voter(host, parts, this.#contact, this.#records);
   }
 
   get nowTick(): number {
@@ -347,10 +352,8 @@ export class Roles {
         this.#send(message.from, { type: 'heartbeat-response', readRound: 0 });
         return;
       case 'pre-vote-request':
-        this.#send(message.from, { type: 'pre-vote-response', granted: false, ...this.#knownTo(message.from) });
-        return;
       case 'vote-request':
-        this.#send(message.from, { type: 'vote-response', granted: false, ...this.#knownTo(message.from) });
+        this.#voter.refuse(message);
         return;
       case 'read-index-request':
         this.#send(message.from, { type: 'read-index-response', context: message.context, index: null });
@@ -364,7 +367,7 @@ export class Roles {
     switch (message.type) {
       case 'pre-vote-request':
       case 'vote-request':
-        this.#voteRequested(message);
+        this.#voter.requested(message);
         return;
       case 'pre-vote-response':
       case 'vote-response':
@@ -397,33 +400,10 @@ export class Roles {
     }
   }
 
-  /** Returns the fields that every vote response carries in addition to the vote. */
-  #knownTo(candidate: NodeId): Omit<VoteResponse, 'type' | 'from' | 'to' | 'term' | 'granted'> {
-    const { commitIndex, commitTerm } = this.#log;
-    const vouches = this.#contact.vouches(this.#nowTick);
-    return { vouches, commitIndex, commitTerm, ...this.#records.of(candidate) };
-  }
-
-  #voteRequested(request: VoteRequest): void {
-    const voter = { term: this.#term, votedFor: this.#persistence.votedFor, leaderId: this.#leaderId };
-    const granted = grantsVote(voter, this.#log, request);
-    const known = this.#knownTo(request.from);
-    if (request.type === 'pre-vote-request') {
-      const term = granted ? request.term : this.#term;
-      const address = { from: this.#id, to: request.from, term };
-      // The commit index is withheld: the candidate is still in an older term, whose leader could replace entries that
-      // this later term has committed.
-      const hidden = granted && term === this.#term ? { commitIndex: 0, commitTerm: 0 } : {};
-      this.#persistence.send({ type: 'pre-vote-response', ...address, granted, ...known, ...hidden });
-      return;
-    }
-    if (granted) {
-      this.#persistence.voteFor(request.from);
-      // This member's own campaign would compete with the candidate that it just voted for.
-      if (this.#state.role === 'pre-candidate') this.#becomeFollower(this.#term);
-      this.#electionTimer.restart(this.#nowTick);
-    }
-    this.#send(request.from, { type: 'vote-response', granted, ...known });
+  #voted(): void {
+    // This member's own campaign would compete with the candidate that it just voted for.
+    if (this.#state.role === 'pre-candidate') this.#becomeFollower(this.#term);
+    this.#electionTimer.restart(this.#nowTick);
   }
 
   #voteAnswered(response: VoteResponse): void {
