@@ -1,3 +1,4 @@
+import { memberIds } from '../../consensus/raft/membership.ts';
 import type { Eventually } from '../../shared/base/eventually.ts';
 import { asOutput } from '../../shared/model/checks/probe-results.ts';
 import type {
@@ -72,6 +73,10 @@ export class LocalCompat implements CompatService {
 
   hasNode(name: string): boolean {
     return this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0;
+  }
+
+  memberIds(): readonly string[] {
+    return memberIds(this.#context.standing.membership);
   }
 
   listedNameOf(consulName: string): string {

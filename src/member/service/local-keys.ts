@@ -71,7 +71,7 @@ export class LocalKeys implements KeyService {
     const { keys } = this.#context.state;
     const entries = keys.select(query);
     const isMissing = entries.length === 0 && !query.isPrefix;
-    const index = isMissing ? keys.index : keys.lastChangeOf(query, entries);
+    const index = isMissing ? keys.index : keys.lastChangeOf(query);
     return { entries, index, stalenessMs: this.#readiness.stalenessMs(options) };
   }
 

@@ -2,11 +2,19 @@ import type { History, NextEvents } from '../../projections/history/history.ts';
 import { concerns, type Topic, topicsFor } from '../../projections/history/watching.ts';
 import type { Watcher } from '../../shared/model/service.ts';
 import type { RegistryError } from '../../shared/replicated/errors.ts';
-import type { RegistryEvent } from '../../shared/replicated/machine.ts';
+import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { compile } from '../../shared/replicated/queries/filters.ts';
 
 const noNews: readonly string[] = [];
+
+/** Derives topics from an instance, beside those of `topicsOf`. It runs for each event while a watch needs it. */
+export type TopicSource = (instance: Instance) => readonly Topic[];
+
+export interface Subscription {
+  readonly source: TopicSource;
+  readonly topic: Topic;
+}
 
 /** What a watch needs from the `WatchHub` that owns it. */
 interface Hub {
@@ -22,6 +30,7 @@ interface Hub {
  */
 export class Watch {
   readonly topics: readonly Topic[];
+  readonly sources: ReadonlySet<TopicSource> | undefined;
   readonly filter: InstanceFilter;
   readonly watcher: Watcher;
   readonly #hub: Hub;
@@ -38,12 +47,14 @@ export class Watch {
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
 
-  constructor(hub: Hub, filter: InstanceFilter, watcher: Watcher) {
+  /** @param subscriptions replace the topics of the filter. Only a long poll may have them, because it can get an event twice. */
+  constructor(hub: Hub, filter: InstanceFilter, watcher: Watcher, subscriptions?: readonly Subscription[]) {
     this.#hub = hub;
     this.filter = filter;
     this.watcher = watcher;
     compile(filter);
-    this.topics = topicsFor(filter);
+    this.topics = subscriptions?.map(({ topic }) => topic) ?? topicsFor(filter);
+    this.sources = subscriptions && new Set(subscriptions.map(({ source }) => source));
   }
 
   /** The revision up to which `take` has returned all matching events. */

@@ -1,5 +1,6 @@
 import { longStep, slice } from '../base/slices.ts';
-import type { ListingView } from '../model/consul/compat-service.ts';
+import type { IndexedScope, ListingView } from '../model/consul/compat-service.ts';
+import { byIdOfCopy } from '../model/consul/instance-indexes.ts';
 import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
 import type { Metadata } from '../replicated/records.ts';
 
@@ -7,6 +8,10 @@ import type { Metadata } from '../replicated/records.ts';
 export interface Copy extends InstanceKey {
   readonly source: string;
   readonly metadata: { readonly environment: Metadata['environment'] };
+}
+
+export function scopeOfCopy(serviceId: string): IndexedScope {
+  return { of: 'indexed', lookups: [{ index: byIdOfCopy, key: serviceId }] };
 }
 
 /** Finds an instance of a source by the service id that Consul's API shows for it. */

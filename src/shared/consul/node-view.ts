@@ -1,5 +1,6 @@
 import { longStep, slice } from '../base/slices.ts';
-import type { ListingView } from '../model/consul/compat-service.ts';
+import type { IndexedScope, ListingView } from '../model/consul/compat-service.ts';
+import { byNode } from '../model/consul/instance-indexes.ts';
 import { shownService } from '../model/consul/shown-service.ts';
 import { nodeOf } from '../replicated/consul/compat.ts';
 import { membersService } from '../replicated/members-service.ts';
@@ -14,6 +15,11 @@ export interface ServiceOfNode {
   readonly instance: Omit<Copy, 'source'>;
   /** Set if the instance belongs to a source. */
   readonly copy?: Copy | undefined;
+}
+
+/** Returns the scope with the instances that reads show at a node. */
+export function scopeOfNode(name: string): IndexedScope {
+  return { of: 'indexed', lookups: [{ index: byNode, key: name.toLowerCase() }] };
 }
 
 /** Finds the instances that reads show at a node. @param node the node's name in lower case */

@@ -416,7 +416,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: 38,
     title: 'A change is held against the conditions of every watcher',
     file: 'src/member/service/watch-hub.ts',
-    search: 'for (const topic of topicsOf(event)) {',
+    search: 'for (const topic of this.#topicsOf(event)) {',
     replacement: 'for (const topic of topicsOf(event) && this.#waiting.keys()) {',
     caughtBy: [{ test: 'test/member/service/watch-hub.gate.test.ts', named: 'watch fan-out' }],
   },

@@ -3,7 +3,8 @@
 import dnsPacket from 'dns-packet';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { Member } from '../../../src/member/member.ts';
-import { forms, viewOf } from '../../../src/server/api/consul/views.ts';
+import { forms } from '../../../src/server/api/consul/forms.ts';
+import { viewOf } from '../../../src/server/api/consul/views.ts';
 import { findingCandidates, type Group, grouping } from '../../../src/server/api/xds/groups.ts';
 import { matcherOfName, parseXdsName, type XdsName } from '../../../src/server/api/xds/names.ts';
 import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';

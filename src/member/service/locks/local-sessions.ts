@@ -18,7 +18,7 @@ import { LeaseCalls, retryAfterSeconds } from './lease-calls.ts';
 
 type SessionsQuery = Parameters<SessionService['read']>[0];
 
-/** All reads of sessions have one index, so they all wait under the same key. */
+/** A read of one session waits under its id, and a list under this prefix. */
 const anySession = { key: '', isPrefix: true };
 
 /** Consul's sessions as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
@@ -78,7 +78,7 @@ export class LocalSessions implements SessionService {
 
   async read(query: SessionsQuery, options: ServedOptions = {}): Promise<FoundSessions> {
     const { readiness } = this.#calls;
-    if (options.longPoll) await this.#untilChanged(options.longPoll, options);
+    if (options.longPoll) await this.#untilChanged(query, options.longPoll, options);
     await readiness.ready(options);
     await this.#context.scheduler.waitInLane(query.id === undefined ? 'long' : 'request', options.client);
     if (options.isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
@@ -91,7 +91,7 @@ export class LocalSessions implements SessionService {
   /** Wakes the blocking reads. Call it when an entry has created or ended a session. */
   changed(id: string): void {
     this.#calls.changed(id);
-    this.waiters.changed(anySession);
+    this.waiters.changed({ key: id, isPrefix: false });
   }
 
   /** Lets all blocking reads look at the sessions again, after a snapshot has replaced the state. */
@@ -106,21 +106,31 @@ export class LocalSessions implements SessionService {
     return lease;
   }
 
-  /** The names of nodes are not case-sensitive in Consul. */
   #select({ id, node }: SessionsQuery): readonly Session[] {
-    const sessions = id === undefined ? this.#sessions.all() : [this.#sessions.find(id)?.session ?? []].flat();
-    const name = node?.toLowerCase();
-    return name === undefined ? sessions : sessions.filter((session) => session.node.toLowerCase() === name);
+    if (id !== undefined) return [this.#sessions.find(id)?.session ?? []].flat();
+    return node === undefined ? this.#sessions.all() : this.#sessions.ofNode(node);
   }
 
-  async #untilChanged({ after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
+  /** As in Consul, all sessions share one index, but a query that is already waiting returns only when its result changes. */
+  async #untilChanged(
+    query: SessionsQuery,
+    { after, waitMs, signal }: LongPoll,
+    options: ServedOptions,
+  ): Promise<void> {
     await this.#calls.readiness.ready(options);
     const { clock, random } = this.#context.facilities;
     const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
     const acceptsStale = options.consistency === 'stale';
     // An index that the store has not reached comes from another cluster, so the client's data is outdated already.
-    const hasChanged = (): boolean => this.#sessions.index > after || after > this.#context.state.keys.index;
-    await this.waiters.until({ query: anySession, acceptsStale, clock, untilMs, signal }, hasChanged);
+    if (this.#sessions.index > after || after > this.#context.state.keys.index) return;
+    // Sessions never change, and a new one comes last.
+    const stamp = (): string => {
+      const sessions = query.id === undefined && query.node === undefined ? undefined : this.#select(query);
+      return sessions ? `${sessions.length} ${sessions.at(-1)?.createIndex}` : String(this.#sessions.index);
+    };
+    const known = stamp();
+    const awaited = query.id === undefined ? anySession : { key: query.id, isPrefix: false };
+    await this.waiters.until({ query: awaited, acceptsStale, clock, untilMs, signal }, () => stamp() !== known);
   }
 }
 

@@ -6,6 +6,7 @@ import {
   serviceHealthOf,
 } from '../../../shared/consul/agent-api.ts';
 import { probeFields } from '../../../shared/consul/definitions.ts';
+import { nodeMetaOf } from '../../../shared/model/consul/instance-indexes.ts';
 import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import type { WeightLookup } from '../../../shared/model/consul/weights.ts';
 import type { ElectionLookup } from '../../../shared/model/selector/selector.ts';
@@ -90,22 +91,17 @@ export function nodeKeyOf({ service, instance: { registration } }: CatalogEntry)
   return registration.datacenter === undefined ? name : `${name} in ${registration.datacenter}`;
 }
 
-/** Consul adds the network segment, which is always empty, to the meta of an agent's node. */
-export function nodeMetaOf({ instance }: CatalogEntry): Readonly<Record<string, string>> {
-  const { hosted, external } = instance.registration.compat?.consul ?? {};
-  return hosted ? { 'consul-network-segment': '', ...hosted.meta } : (external?.meta ?? {});
-}
-
 /**
  * Without a host agent, a node is named after the address of its instance or the `Node` of an external service, and
  * always passes `serfHealth`. The node of a copy from another region has no meta.
  */
 export function toNode(entry: CatalogEntry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
-  if (!isHosted(entry.instance.registration)) return { ...node, ...shownDetailsOf(entry), Meta: nodeMetaOf(entry) };
+  if (!isHosted(entry.instance.registration))
+    return { ...node, ...shownDetailsOf(entry), Meta: nodeMetaOf(entry.instance.registration) };
   const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
   const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
-  return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry) };
+  return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry.instance.registration) };
 }
 
 /** A source can write any value into the details of its copies, so only the known fields are shown. */

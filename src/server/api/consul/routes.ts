@@ -27,13 +27,14 @@ import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
 import { defaultAddressOf } from './default-address.ts';
+import { type ConsulSelection, type Form, forms } from './forms.ts';
 import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
 import { reachingInstancesOfProxy } from './instances-of-proxy.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
 import { listMembers, serverOf } from './members.ts';
 import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts';
-import { ownNodeOf } from './own-node.ts';
+import { ownNodeOf, scopeOfShownNode } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
 import {
@@ -46,7 +47,7 @@ import {
   sendError,
   valuesOf,
 } from './requests.ts';
-import { type ConsulSelection, type Form, forms, viewOf } from './views.ts';
+import { viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
 const areas = [
@@ -190,7 +191,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const near = named === '_agent' ? defaultAddressOf(request, options) : named?.toLowerCase();
     const isForHostAgent = (scope.of === 'agent' && parseHostedNode(request) !== undefined) || undefined;
     const view = viewOf(form, { datacenter, isNearest, isForHostAgent, near, filter, nodeMeta, ...own });
-    const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
+    const inRegions = asked === undefined || scope.of === 'agent' ? scope : { ...scope, datacenter: asked };
     return andThen(readListing(request, reply, options, inRegions, view, isKnown), ({ body }) => body);
   };
   const read = (path: string, bodyOf: (request: RestRequest, reply: RestReply) => Eventually<Buffer>) =>
@@ -206,14 +207,12 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       }),
     );
   const ofNode = <T>(path: string, form: Form<T>) =>
-    read(`${path}/*`, async (request, reply) => {
-      const node = restOfPath(request, 'node name');
-      if (askedDatacenter(request, options) === undefined && options.service.hasNode(node))
-        return list(request, reply, { of: 'node', key: keyOfNode(node) }, form, { node, state: 'any' });
-      // This scope is wider than the node, so a blocking query can return early when an instance of another node
-      // changes.
-      const ownNode = await ownNodeOf(request, options, node);
-      return list(request, reply, { of: 'everything' }, form, { node, ownNode, state: 'any' });
+    read(`${path}/*`, (request, reply) => {
+      const [node, asked] = [restOfPath(request, 'node name'), askedDatacenter(request, options)];
+      if (asked === undefined && options.service.hasNode(node))
+        return list(request, reply, { of: 'indexed', key: keyOfNode(node) }, form, { node, state: 'any' });
+      const ownNode = ownNodeOf(request, options, node);
+      return list(request, reply, scopeOfShownNode(node, ownNode), form, { node, ownNode, state: 'any' });
     });
   const ofAgent = (request: RestRequest, id?: string): ListingScope => ({
     of: 'agent',

@@ -2,6 +2,7 @@ import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { type Name, parseHost, parseName, reversedAddress, zones } from '../../../shared/listeners/dns-names.ts';
 import { encodeNameless, encodeRecord, type Query, type Response } from '../../../shared/listeners/dns-packets.ts';
+import { lookupOfAddress } from '../../../shared/model/consul/instance-indexes.ts';
 import { noLimitMs, outdatedLeaderError } from '../../../shared/model/leader-limit.ts';
 import { isPeerRegion } from '../../../shared/model/regions/listed-regions.ts';
 import { keyOfNode } from '../../../shared/replicated/consul/compat.ts';
@@ -18,7 +19,7 @@ import {
   nodeAnswersView,
   type ProductionMark,
 } from './records.ts';
-import { namesByAddressView } from './reverse.ts';
+import { nameView } from './reverse.ts';
 
 /** What a response needs to know about the cluster, besides its instances. */
 export interface DnsCluster {
@@ -75,9 +76,12 @@ export function respond(
 
 /** An unknown address is refused, because the reverse zones belong to other servers, which may know it. */
 function respondWithName(address: string, call: Call, { datacenter }: DnsCluster): Eventually<Response> {
-  const read = { scope: { of: 'registrations' }, view: namesByAddressView(datacenter) } as const;
+  const read = {
+    scope: { of: 'indexed', lookups: [lookupOfAddress(address)] },
+    view: nameView(address, datacenter),
+  } as const;
   return andThen(call.run(operations.listing, read, ownState), ({ value }): Response => {
-    const data = (value as ReadonlyMap<string, string>).get(address);
+    const data = value as string | null;
     return data
       ? { code: 'NOERROR', answers: [{ record: encodeNameless({ type: 'PTR', data }) }] }
       : { code: 'REFUSED' };
@@ -137,7 +141,7 @@ class Lookup {
       case 'node': {
         // A sync copies no nodes, so those of other regions have no names here.
         if (isOfRegion) return null;
-        const read = { scope: { of: 'node', key: keyOfNode(name.node) }, view: nodeAnswersView(type) } as const;
+        const read = { scope: { of: 'indexed', key: keyOfNode(name.node) }, view: nodeAnswersView(type) } as const;
         return andThen(this.#call.run(operations.listing, read, ownState), ({ value }) => value as Answers);
       }
       case 'address':

@@ -3,6 +3,7 @@
 import { longStep, slice } from '../../../shared/base/slices.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
 import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { byOwningNode } from '../../../shared/model/consul/instance-indexes.ts';
 import { isExternal } from '../../../shared/model/nodes/node-records.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { owningNodeOf, owningNodeOfSession } from '../../../shared/replicated/access/node-limits.ts';
@@ -35,7 +36,7 @@ export async function instancesOfNode(
     // Objects take several times the memory of their JSON.
     bytesOf: (found) => 4 * JSON.stringify(found).length,
   };
-  return (await compat.listing({ of: 'everything' }, view, options)).value;
+  return (await compat.listing({ of: 'indexed', lookups: [{ index: byOwningNode, key: node }] }, view, options)).value;
 }
 
 /** Omits the sessions of clients without an agent, which only have the name of a member. */

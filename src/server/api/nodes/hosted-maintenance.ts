@@ -80,7 +80,7 @@ async function guardedServiceOf(
   node: string,
   options: ServedOptions,
 ): Promise<string | undefined> {
-  const { value: services } = await compat.listing({ of: 'node', key: keyOfNode(node) }, servicesView, options);
+  const { value: services } = await compat.listing({ of: 'indexed', key: keyOfNode(node) }, servicesView, options);
   for (const { name, environment } of services) {
     // The listing has brought this member up to date.
     const { value } = await registry.getInstances(name, {}, { ...options, consistency: 'stale' });

@@ -1,9 +1,9 @@
 import { unknown } from '../../../shared/consul/agent-api.ts';
-import { type Copy, copyView } from '../../../shared/consul/copy-view.ts';
+import { type Copy, copyView, scopeOfCopy } from '../../../shared/consul/copy-view.ts';
 import { type CheckDefinition, type ConsulDefinition, withChecks } from '../../../shared/consul/definitions.ts';
 import { isRegisteredAs, toHostedRegistration } from '../../../shared/consul/hosted-registration.ts';
 import { keepingUpdates, toDefinition, toRegistration } from '../../../shared/consul/mapping.ts';
-import { nodeView } from '../../../shared/consul/node-view.ts';
+import { nodeView, scopeOfNode } from '../../../shared/consul/node-view.ts';
 import { hiddenInstance } from '../../../shared/model/access/limited-reads.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
@@ -183,7 +183,7 @@ export class ConsulAgent {
     const instance = await this.#find('service', id);
     if (instance) return this.remove(instance);
     // An unknown id is no error, but the client must not believe that it has removed the instance of a source.
-    const { value: copy } = await this.#compat.listing({ of: 'registrations' }, copyView(id), this.#options);
+    const { value: copy } = await this.#compat.listing(scopeOfCopy(id), copyView(id), this.#options);
     if (copy) throw this.#refusalOfCopy(copy);
   }
 
@@ -200,7 +200,7 @@ export class ConsulAgent {
     const [kind, id] =
       serviceId === '' && checkId !== '' ? (['check', checkId] as const) : (['service', serviceId] as const);
     // Reads show a service of an agent at the node of its address, so the request can mean instances of other agents.
-    const { value } = await this.#compat.listing({ of: 'registrations' }, nodeView(this.#agent), this.#options);
+    const { value } = await this.#compat.listing(scopeOfNode(this.#agent), nodeView(this.#agent), this.#options);
     const meant = value.filter((each) => id === '' || (kind === 'check' ? each.checkIds.includes(id) : each.id === id));
     // A service that has moved from Consul is listed twice until its copy ends. The request then means its own instance.
     const own = meant.filter(({ copy }) => !copy);

@@ -201,7 +201,8 @@ export class ConsulCatalog {
   }
 
   async #findServices(): Promise<readonly Instance[]> {
-    return (await this.#compat.listing({ of: 'node', key: keyOfNode(this.#node) }, servicesView, this.#options)).value;
+    return (await this.#compat.listing({ of: 'indexed', key: keyOfNode(this.#node) }, servicesView, this.#options))
+      .value;
   }
 
   /** The token of a node may write its node only as a host agent. */

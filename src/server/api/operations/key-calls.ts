@@ -1,6 +1,10 @@
 /** This file has the work of the operations on keys, which is mostly to check the caller's rights. */
 
-import { withoutImportRecords } from '../../../shared/model/keys/import-records.ts';
+import {
+  importRecordPrefix,
+  omitsImportRecords,
+  withoutImportRecords,
+} from '../../../shared/model/keys/import-records.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import type { FoundKeys, KeyService, TransactionResult } from '../../../shared/model/keys/key-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
@@ -37,10 +41,18 @@ export async function readKeys(
     throw caller.refusalTo(`read the key ${JSON.stringify(query.key.slice(0, 100))}`);
   // A query outside of the caller's prefixes is not run. Its index and `isFiltered` would reveal which keys exist.
   const isInReach = canFindAny(identity, query);
-  const found = await requireKeys(services).read(isInReach ? query : nothing, options);
+  const found = await requireKeys(services).read(isInReach ? withVisibleFolders(query, identity) : nothing, options);
   const listed = withoutImportRecords(found.entries, [query.key]);
   const entries = mayReadKey(identity, query.key) ? listed : listed.filter(({ key }) => mayReadKey(identity, key));
   return { ...found, entries, isFiltered: !isInReach || entries.length < listed.length };
+}
+
+/** The first key of a folder stands for the folder only if the caller sees that key. */
+function withVisibleFolders(query: KeysQuery, identity: Identity): KeysQuery {
+  if (!query.folders) return query;
+  if (!mayReadKey(identity, query.key)) return { ...query, folders: undefined };
+  const omittedPrefix = omitsImportRecords([query.key]) ? importRecordPrefix : undefined;
+  return { ...query, folders: { ...query.folders, omittedPrefix } };
 }
 
 function canFindAny(identity: Identity, { key, isPrefix }: KeysQuery): boolean {

@@ -1,7 +1,7 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { randomUUID } from 'node:crypto';
-import { nodeView } from '../../../shared/consul/node-view.ts';
+import { nodeView, scopeOfNode } from '../../../shared/consul/node-view.ts';
 import { parseTerms, type SessionBody } from '../../../shared/consul/session-body.ts';
 import { outsideNode } from '../../../shared/model/access/node-errors.ts';
 import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
@@ -86,7 +86,7 @@ async function boundToNode(
 /** A client learns the name of its node from `agent/self` of any member, or from the catalog. */
 async function requireNode(services: Services, node: string, options: ServedOptions): Promise<void> {
   const name = node.toLowerCase();
-  const { value } = await requireCompat(services).service.listing({ of: 'registrations' }, nodeView(name), options);
+  const { value } = await requireCompat(services).service.listing(scopeOfNode(name), nodeView(name), options);
   if (value.length > 0) return;
   const { members } = await services.cluster.status(options);
   if (members.some(({ id }) => id.toLowerCase() === name)) return;

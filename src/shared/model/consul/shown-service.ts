@@ -7,7 +7,7 @@ import { consulServiceOf } from './updated-service.ts';
  * Returns an instance as Consul's API and DNS show it, or `null` for a native instance without a host and a port. The weights
  * are the registered ones, and `weights.ts` has those that apply.
  */
-export function shownService({ registration }: Instance): ShownService | null {
+export function shownService({ registration }: Pick<Instance, 'registration'>): ShownService | null {
   const service = consulServiceOf(registration);
   if (service) return service;
   const { name, id, version, interfaces, metadata } = registration;

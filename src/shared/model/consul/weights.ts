@@ -7,6 +7,7 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { ConsulService } from '../../replicated/consul/compat.ts';
 import type { Instance } from '../../replicated/machine.ts';
 import { defaultWeight, maxWeight } from '../../replicated/maintenance.ts';
+import type { Registration } from '../../replicated/records.ts';
 
 export type Weights = ConsulService['weights'];
 
@@ -25,8 +26,15 @@ interface Range {
 
 const emptyRange: Range = { common: defaultWeight, least: Number.POSITIVE_INFINITY, greatest: 0 };
 
+type Weighted = Pick<Instance, 'maintenance'> & { readonly registration: Pick<Registration, 'compat' | 'reported'> };
+
+export const usualWeights: Weights = { passing: defaultWeight, warning: defaultWeight };
+
+export const isUsual = ({ passing, warning }: Weights): boolean =>
+  passing === defaultWeight && warning === defaultWeight;
+
 /** The scale is that of an instance's weight, but a value can be above `maxWeight`, and `warning` can be 0 or a fraction. */
-export function weightsOf({ registration: { compat, reported }, maintenance }: Instance): Weights {
+export function weightsOf({ registration: { compat, reported }, maintenance }: Weighted): Weights {
   const stored = maintenance?.weight ?? defaultWeight;
   if (!compat) return { passing: stored, warning: stored };
   const { weights, others } = compat.consul;
@@ -43,21 +51,31 @@ export function* scalingWeights(instances: readonly Instance[]): Sliced<WeightLo
   const ranges = new Map<string, Range>();
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
-    const { passing, warning } = weightsOf(instance);
-    const { common, least, greatest } = ranges.get(instance.registration.name) ?? emptyRange;
-    ranges.set(instance.registration.name, {
-      common: commonDivisor(commonDivisor(common, passing), Math.ceil(warning)),
-      least: Math.min(least, passing),
-      greatest: Math.max(greatest, passing, warning),
-    });
+    const { name } = instance.registration;
+    ranges.set(name, widened(ranges.get(name) ?? emptyRange, weightsOf(instance)));
   }
-  return (instance) => {
-    const divisor = divisorFor(ranges.get(instance.registration.name) ?? emptyRange);
-    // Rounding must not turn a small weight into 0, which means "no traffic" to a proxy.
-    const shown = (weight: number) => weight && Math.max(1, Math.round(weight / divisor));
-    const { passing, warning } = weightsOf(instance);
-    return { passing: shown(passing), warning: shown(warning) };
+  return (instance) => scaled(instance, ranges.get(instance.registration.name) ?? emptyRange);
+}
+
+/** Works like `scalingWeights`. @param weightsIn returns the distinct weights of the instances of a service */
+export function scaledAmong(weightsIn: (service: string) => readonly Weights[]): WeightLookup {
+  return (instance) => scaled(instance, weightsIn(instance.registration.name).reduce(widened, emptyRange));
+}
+
+function widened({ common, least, greatest }: Range, { passing, warning }: Weights): Range {
+  return {
+    common: commonDivisor(commonDivisor(common, passing), Math.ceil(warning)),
+    least: Math.min(least, passing),
+    greatest: Math.max(greatest, passing, warning),
   };
+}
+
+function scaled(instance: Instance, range: Range): Weights {
+  const divisor = divisorFor(range);
+  // Rounding must not turn a small weight into 0, which means "no traffic" to a proxy.
+  const shown = (weight: number) => weight && Math.max(1, Math.round(weight / divisor));
+  const { passing, warning } = weightsOf(instance);
+  return { passing: shown(passing), warning: shown(warning) };
 }
 
 function divisorFor({ common, least, greatest }: Range): number {

@@ -14,7 +14,11 @@ export function withoutImportRecords<Entry extends { readonly key: string }>(
   entries: readonly Entry[],
   askedKeys: readonly string[],
 ): readonly Entry[] {
-  const isRecord = (key: string) => key.startsWith(importRecordPrefix);
-  const canFindRecords = askedKeys.some((key) => importRecordPrefix.startsWith(key));
-  return canFindRecords && !askedKeys.some(isRecord) ? entries.filter(({ key }) => !isRecord(key)) : entries;
+  return omitsImportRecords(askedKeys) ? entries.filter(({ key }) => !isRecord(key)) : entries;
 }
+
+export function omitsImportRecords(askedKeys: readonly string[]): boolean {
+  return askedKeys.some((key) => importRecordPrefix.startsWith(key)) && !askedKeys.some(isRecord);
+}
+
+const isRecord = (key: string): boolean => key.startsWith(importRecordPrefix);

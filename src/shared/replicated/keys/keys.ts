@@ -67,4 +67,12 @@ export interface KeysQuery {
   readonly isPrefix: boolean;
   /** If true, the response will have no values, so no memory is reserved for them. */
   readonly namesOnly?: boolean | undefined;
+  /** With this field, a prefix selects only the first key of each folder. A folder ends with the first separator behind the prefix. */
+  readonly folders?: { readonly separator: string; readonly omittedPrefix?: string | undefined } | undefined;
+}
+
+/** Returns a key up to and including the first separator behind a prefix, or `undefined` if it has none there. */
+export function folderOf(key: string, prefix: string, separator: string): string | undefined {
+  const at = separator === '' ? -1 : key.indexOf(separator, prefix.length);
+  return at < 0 ? undefined : key.slice(0, at + separator.length);
 }

@@ -49,7 +49,7 @@ import type { Profile } from './profiles.ts';
 import type { Renewal } from './renewal.ts';
 import { RestartingInstances } from './restarting-instances.ts';
 import { isRoutine } from './routine.ts';
-import { type Row, RowList, type RowReader, Rows } from './rows.ts';
+import { type FollowedRows, type Row, RowList, Rows } from './rows.ts';
 import { hasConditions, searchingFew, searchingInOrder, searchingService, takesWholeServices } from './searches.ts';
 import type { StatusRun } from './status-runs.ts';
 import { ValueIndexes } from './value-indexes.ts';
@@ -176,7 +176,7 @@ export class Catalog {
   }
 
   /** Work for every instance reads the rows by their slots, because even a header would cost too much. */
-  get rows(): RowReader {
+  get rows(): FollowedRows {
     return this.#rows;
   }
 

@@ -99,7 +99,7 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
 
   /** The result of `hostOf`. It is remembered, because the leader asks for it twice a second during a mass silence. */
   get host(): string | undefined {
-    if (this.#host === null) this.#host = hostOf(this.objects?.registration ?? this.parse());
+    if (this.#host === null) this.#host = hostOf(this.peek());
     return this.#host;
   }
 
@@ -124,6 +124,11 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
 
   unpack(): Registration {
     return objectCache.objectsOf(this).registration;
+  }
+
+  /** Works like `unpack`, but adds nothing to the cache. */
+  peek(): Registration {
+    return this.objects?.registration ?? this.parse();
   }
 
   locate(): Pick<Registration, 'interfaces' | 'metadata'> {

@@ -1,6 +1,7 @@
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { storedPresumptions } from '../../../shared/replicated/records.ts';
+import { RowChanges } from './change-marks.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import type { Renewal } from './renewal.ts';
 
@@ -129,6 +130,9 @@ export class RowReader {
   }
 }
 
+/** What an index needs to follow a table (`row-follower.ts`). */
+export type FollowedRows = RowReader & Pick<Rows, 'changes' | 'slots' | 'has'>;
+
 /**
  * A table of instances in columns. A row keeps its slot until it is removed, and a later row gets that slot. The pages
  * are copy-on-write, so a snapshot or a long search can read one consistent state in slices.
@@ -139,6 +143,22 @@ export class Rows extends RowReader {
   #generation = 0;
   /** The view that readers share until the next change. */
   #frozen: RowReader | null = null;
+  #changes: RowChanges | undefined;
+
+  /** The changes are recorded from the first use of this property on. */
+  get changes(): RowChanges {
+    this.#changes ??= new RowChanges();
+    return this.#changes;
+  }
+
+  /** The number of slots, including the free ones. */
+  get slots(): number {
+    return this.#slots;
+  }
+
+  has(slot: number): boolean {
+    return this.pageOf(slot).states[slot % rowsPerPage] !== undefined;
+  }
 
   get size(): number {
     return this.#slots - this.#free.length;
@@ -158,6 +178,7 @@ export class Rows extends RowReader {
     const position = slot % rowsPerPage;
     registrations[position] = registration;
     states[position] = state;
+    this.#changes?.note(slot, true);
     for (let at = 0; at < numbersPerRow; at++) numbers[position * numbersPerRow + at] = from[first + at] as number;
     return slot;
   }
@@ -185,6 +206,8 @@ export class Rows extends RowReader {
     const { numbers, registrations, states } = this.#writablePageOf(slot);
     const position = slot % rowsPerPage;
     const first = position * numbersPerRow;
+    const isOther = registrations[position] !== registration;
+    if (isOther || numbers[first + column.revision] !== instance.revision) this.#changes?.note(slot, isOther);
     registrations[position] = registration;
     states[position] = stateOf(instance);
     numbers[first + column.leaseId] = instance.leaseId;
@@ -206,6 +229,7 @@ export class Rows extends RowReader {
     const { numbers, states } = this.#writablePageOf(slot);
     const first = (slot % rowsPerPage) * numbersPerRow;
     states[slot % rowsPerPage] = state;
+    this.#changes?.note(slot, false);
     numbers[first + column.revision] = revision;
     numbers[first + column.leaseRenewedAtMs] = renewal.leaseRenewedAtMs;
     numbers[first + column.lastHeartbeatIndex] = renewal.lastHeartbeatIndex;
@@ -219,6 +243,7 @@ export class Rows extends RowReader {
     registrations[slot % rowsPerPage] = undefined;
     states[slot % rowsPerPage] = undefined;
     this.#free.push(slot);
+    this.#changes?.note(slot, true);
   }
 
   /** Returns the rows of a table from which none was removed, in the order in which they were added. */

@@ -71,9 +71,12 @@ export class KeyStore {
   }
 
   /** Returns the index of the last write or deletion that can have changed the result of the query. */
-  lastChangeOf(query: KeysQuery, selected = this.select(query)): number {
-    const written = selected.reduce((last, { modifyIndex }) => Math.max(last, modifyIndex), this.firstIndex);
-    return selected.length > 0 && !query.isPrefix ? written : Math.max(written, this.#deletions.lastIndexOf(query));
+  lastChangeOf(query: KeysQuery): number {
+    const written = query.isPrefix
+      ? this.#entries.lastWriteBelow(query.key)
+      : this.#entries.find(query.key)?.modifyIndex;
+    const deleted = query.isPrefix || written === undefined ? this.#deletions.lastIndexOf(query) : 0;
+    return Math.max(this.firstIndex, written ?? 0, deleted);
   }
 
   deletions(): readonly KeyDeletion[] {

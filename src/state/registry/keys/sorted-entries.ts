@@ -1,4 +1,5 @@
-import type { KeyEntry, KeysQuery } from '../../../shared/replicated/keys/keys.ts';
+import { folderOf, type KeyEntry, type KeysQuery } from '../../../shared/replicated/keys/keys.ts';
+import { PrefixIndexes } from './prefix-indexes.ts';
 
 /** The estimated memory of an entry without its key and its value. Most of it belongs to the buffer of the value. */
 const bytesPerEntry = 400;
@@ -29,6 +30,7 @@ export class SortedEntries {
   #entries: KeyEntry[] = [];
   readonly #keysBySession = new Map<string, Set<string>>();
   #bytes = 0;
+  #prefixIndexes: PrefixIndexes | undefined;
 
   get size(): number {
     return this.#entries.length;
@@ -50,7 +52,24 @@ export class SortedEntries {
 
   /** Returns a list that later writes do not change. */
   select(query: KeysQuery): KeyEntry[] {
-    return this.#entries.slice(...this.#rangeOf(query));
+    const [start, end] = this.#rangeOf(query);
+    if (!query.folders) return this.#entries.slice(start, end);
+    const { separator, omittedPrefix } = query.folders;
+    const found: KeyEntry[] = [];
+    for (let at = start; at < end; ) {
+      const entry = this.#entries[at] as KeyEntry;
+      const isOmitted = omittedPrefix !== undefined && entry.key.startsWith(omittedPrefix);
+      const skipped = isOmitted ? omittedPrefix : folderOf(entry.key, query.key, separator);
+      if (!isOmitted) found.push(entry);
+      at = skipped === undefined ? at + 1 : this.#firstWithout(at, (key) => key.startsWith(skipped));
+    }
+    return found;
+  }
+
+  /** Returns the index of the last write below a prefix. It can be that of a key which has been deleted since. */
+  lastWriteBelow(prefix: string): number {
+    this.#prefixIndexes ??= new PrefixIndexes(this);
+    return this.#prefixIndexes.lastWriteBelow(prefix);
   }
 
   count(query: KeysQuery): number {
@@ -97,6 +116,7 @@ export class SortedEntries {
   #enter(entry: KeyEntry): void {
     const { key, session } = entry;
     this.#bytes += memoryOfEntry(entry);
+    this.#prefixIndexes?.noteWrite(key);
     if (session !== undefined)
       this.#keysBySession.set(session, (this.#keysBySession.get(session) ?? new Set<string>()).add(key));
   }

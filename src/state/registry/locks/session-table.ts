@@ -50,6 +50,8 @@ export class SessionTable {
   readonly #leaseIds = new Map<string, number>();
   /** The ids of the sessions that depend on a check of each instance, oldest first. */
   readonly #byInstance = new Map<string, Set<string>>();
+  /** The sessions by the name of their node in lower case, oldest first. The first reader builds this index. */
+  #byNode: Map<string, Set<Session>> | undefined;
   /** The instances in `#byInstance` that the current entry has changed. */
   readonly #changed = new Set<string>();
   /** Whether one of those changes can end a session. */
@@ -97,6 +99,26 @@ export class SessionTable {
     return sessions;
   }
 
+  /** Works like `all` for one node. The names of nodes are not case-sensitive in Consul. */
+  ofNode(name: string): Session[] {
+    if (!this.#byNode) {
+      this.#byNode = new Map();
+      for (const session of this.all()) this.#addToNode(session);
+    }
+    return [...(this.#byNode.get(name.toLowerCase()) ?? [])];
+  }
+
+  #addToNode(session: Session): void {
+    const node = session.node.toLowerCase();
+    this.#byNode?.set(node, (this.#byNode.get(node) ?? new Set<Session>()).add(session));
+  }
+
+  #removeFromNode(session: Session): void {
+    const node = session.node.toLowerCase();
+    const sessions = this.#byNode?.get(node);
+    if (sessions?.delete(session) && sessions.size === 0) this.#byNode?.delete(node);
+  }
+
   create({ session: request, maxBytes, onNode }: CreateSessionCommand & NodeLimited): SessionResult {
     const existing = this.find(request.id);
     if (existing) return { type: 'session', outcome: 'done', createIndex: existing.session.createIndex };
@@ -128,6 +150,7 @@ export class SessionTable {
     this.#leaseIds.set(session.id, leaseId);
     this.#bytes += memoryOfSession(session);
     this.reserves.count(session, 1);
+    this.#addToNode(session);
     this.owners.change(owningNodeOfSession(session), 1);
     for (const text of session.checks.map(textOfInstance))
       this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
@@ -143,6 +166,7 @@ export class SessionTable {
     this.#leaseIds.delete(id);
     this.#bytes -= memoryOfSession(session);
     this.reserves.count(session, -1);
+    this.#removeFromNode(session);
     this.owners.change(owningNodeOfSession(session), -1);
     for (const text of session.checks.map(textOfInstance)) {
       const ids = this.#byInstance.get(text);
@@ -207,7 +231,7 @@ export class SessionTable {
 
 export type ReadonlySessionTable = Pick<
   SessionTable,
-  'used' | 'usedOfQuota' | 'index' | 'find' | 'all' | 'holdsLock'
+  'used' | 'usedOfQuota' | 'index' | 'find' | 'all' | 'ofNode' | 'holdsLock'
 > & {
   readonly lostLocks: Omit<LostLocks, 'add'>;
   readonly owners: Pick<OwningNodes, 'has'>;

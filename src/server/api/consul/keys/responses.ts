@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { SessionRights } from '../../../../shared/model/keys/session-service.ts';
-import type { KeyEntry } from '../../../../shared/replicated/keys/keys.ts';
+import { folderOf, type KeyEntry } from '../../../../shared/replicated/keys/keys.ts';
 import type { Session } from '../../../../shared/replicated/keys/sessions.ts';
 import type { RestReply } from '../../http/route.ts';
 
@@ -42,8 +42,7 @@ export function sessionJson(session: Session, rights?: SessionRights): string {
 export function* namesIn(entries: readonly KeyEntry[], prefix: string, separator: string): Generator<string> {
   let last: string | undefined;
   for (const { key } of entries) {
-    const at = separator === '' ? -1 : key.indexOf(separator, prefix.length);
-    const name = at < 0 ? key : key.slice(0, at + separator.length);
+    const name = folderOf(key, prefix, separator) ?? key;
     if (name !== last) yield name;
     last = name;
   }

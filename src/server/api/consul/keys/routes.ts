@@ -105,9 +105,11 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
   const namesOnly = has(request, 'keys');
   const isPrefix = namesOnly || has(request, 'recurse');
   if (!isPrefix) requireKey(key);
+  // Consul also accepts the misspelling, which its first releases had.
+  const [separator = ''] = [...valuesOf(request, 'separator'), ...valuesOf(request, 'seperator')];
   const found = await request.call.run(
     operations.readKeys,
-    { key, isPrefix, namesOnly },
+    { key, isPrefix, namesOnly, folders: namesOnly && separator !== '' ? { separator } : undefined },
     localFreshnessOf(request, datacenter),
   );
   const { entries, isFiltered } = found;
@@ -120,8 +122,6 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
   } else if (!first) {
     reply.status(404).send();
   } else if (namesOnly) {
-    // Consul also accepts the misspelling, which its first releases had.
-    const [separator = ''] = [...valuesOf(request, 'separator'), ...valuesOf(request, 'seperator')];
     sendList(reply, namesIn(entries, key, separator), (name) => JSON.stringify(name));
   } else if (has(request, 'raw') && !isPrefix) {
     reply.type('text/plain; charset=utf-8').send(bufferOf(first.value));
