@@ -1,3 +1,4 @@
+import type { LazyList } from '../../shared/base/lazy-list.ts';
 import { isCrash } from '../../shared/replicated/causes/recorded-reasons.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import { eventHeaderOf, keepsRegistration, serviceOf } from '../../state/registry/catalog/packed-events.ts';
@@ -126,14 +127,30 @@ export class EventHistory implements LocalEvents {
   }
 
   *ofService(name: string): Iterable<RegistryEvent> {
-    for (let revision = this.#latestOf.get(name) ?? 0; revision > this.#startRevision; ) {
-      const position = this.#forgotten + revision - this.#startRevision - 1;
-      const change = this.#events[position];
-      if (!change) return;
-      const event = eventIn(change, revision);
-      revision = this.#previous[position] ?? 0;
-      yield event;
+    for (const revision of this.revisionsOf(name)) yield this.at(revision);
+  }
+
+  *revisionsOf(name: string, after = 0): Iterable<number> {
+    for (let revision = this.#latestOf.get(name) ?? 0; revision > Math.max(after, this.#startRevision); ) {
+      const previous = this.#previous[this.#positionOf(revision)] ?? 0;
+      yield revision;
+      revision = previous;
     }
+  }
+
+  #positionOf(revision: number): number {
+    return this.#forgotten + revision - this.#startRevision - 1;
+  }
+
+  /** Returns the events of revisions that the history has. The list keeps them, and reads each only when its turn comes. */
+  select(revisions: readonly number[]): LazyList<RegistryEvent> {
+    const changes = revisions.map((revision) => this.#events[this.#positionOf(revision)] as Change);
+    return {
+      length: changes.length,
+      *[Symbol.iterator]() {
+        for (const [at, change] of changes.entries()) yield eventIn(change, revisions[at] as number);
+      },
+    };
   }
 
   /** Whether nothing that happened after `revision` is missing here. */
@@ -143,7 +160,7 @@ export class EventHistory implements LocalEvents {
 
   /** @throws RangeError if the history does not have the revision */
   at(revision: number): RegistryEvent {
-    const event = this.#events[this.#forgotten + revision - this.#startRevision - 1];
+    const event = this.#events[this.#positionOf(revision)];
     if (!event) throw new RangeError(`The history does not have revision ${revision}.`);
     return eventIn(event, revision);
   }
@@ -155,7 +172,7 @@ export class EventHistory implements LocalEvents {
 
   classAt(revision: number): EventClass | undefined {
     if (revision <= this.#startRevision) return undefined;
-    return this.#classes[this.#forgotten + revision - this.#startRevision - 1];
+    return this.#classes[this.#positionOf(revision)];
   }
 
   timeOf(revision: number): number {

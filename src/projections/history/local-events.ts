@@ -30,6 +30,8 @@ export interface LocalEvents {
   readonly lastRevision: number;
   /** Yields the events of one service, latest first. It stops at events that were dropped during the iteration. */
   ofService(name: string): Iterable<RegistryEvent>;
+  /** Yields the revisions of the events of `ofService` that came after a revision. It reads no event. */
+  revisionsOf(name: string, after?: number): Iterable<number>;
   /**
    * Returns the event of a revision, or `null` if that revision changed a copy.
    * @throws RangeError if the history does not have the revision

@@ -40,7 +40,8 @@ interface ChangeTable extends Pick<Explanation, 'changes' | 'more_changes_since'
 
 /** If the table is full, the rows with the lowest ranks stay. */
 interface RankedRow {
-  readonly row: RecordedChange;
+  /** A row is worded only if the table has room for it. */
+  readonly toRow: () => RecordedChange;
   readonly rank: number;
 }
 
@@ -52,21 +53,34 @@ export async function makeChangeTable(sources: Sources, query: TableQuery): Prom
   const related = await new RelatedChanges(sources, { ...query, fromMs, beganMs }).read();
   const setUpMs = findEndOfSetup(related.changes, query);
   const ofRelated = await reader.run(combining(related.changes, query, setUpMs));
-  const ofNeighbours = await reader.run(combining(related.ofNeighbours, query, setUpMs));
   const ofCluster = listClusterRows(sources, query, fromMs);
+  // The neighbours come last, so a table that overflows without them has no use for their changes.
+  const neighbours = ofRelated.length + ofCluster.length > maxRows ? [] : await related.readNeighbours();
+  const ofNeighbours = await reader.run(combining(neighbours, query, setUpMs));
   const isEarlier = (change: Change) => rankAt(change.event.atMs, query) <= shortlyMs && canBeTrigger(change, query);
   const ofEarlier = await reader.run(
     combining(await reader.run(filtering(related.changes, isEarlier)), query, setUpMs),
   );
-  const byRank = (rows: RankedRow[]) => rows.sort((one, other) => one.rank - other.rank).map(({ row }) => row);
-  const rows = [...byRank([...ofRelated, ...ofCluster]), ...byRank(ofNeighbours)];
-  const changes = sortByTime(rows.slice(0, maxRows));
+  const rows = [...sortByRank([...ofRelated, ...ofCluster]), ...sortByRank(ofNeighbours)];
+  const earlier = sortByRank([...ofEarlier, ...ofCluster.filter((each) => Date.parse(each.toRow().at) <= beganMs)]);
+  const changes = sortByTime(await reader.run(wording(rows)));
   const hasMore = rows.length > maxRows || !related.isComplete;
   return {
-    earlier: byRank([...ofEarlier, ...ofCluster.filter(({ row }) => Date.parse(row.at) <= beganMs)]).slice(0, maxRows),
+    earlier: await reader.run(wording(earlier)),
     ...(changes.length > 0 && { changes }),
     ...(hasMore && { more_changes_since: formatTimestamp(Math.floor(fromMs)) }),
   };
+}
+
+const sortByRank = (rows: RankedRow[]): RankedRow[] => rows.sort((one, other) => one.rank - other.rank);
+
+function* wording(rows: readonly RankedRow[]): Sliced<RecordedChange[]> {
+  const worded: RecordedChange[] = [];
+  for (const row of rows.slice(0, maxRows)) {
+    if (slice.isOver(longStep)) yield;
+    worded.push(row.toRow());
+  }
+  return worded;
 }
 
 export function sortByTime<Item extends { readonly at: string }>(items: readonly Item[]): Item[] {
@@ -114,10 +128,12 @@ function* combining(changes: readonly Change[], query: TableQuery, setUpMs: numb
   for (const group of groups.values()) {
     if (slice.isOver(group.length)) yield;
     const rank = group.reduce((least, { event }) => Math.min(least, rankAt(event.atMs, query)), Infinity);
-    const row = toRow(group, query);
+    const { kind, event } = group[0] as Change;
+    const { registration } = event.instance;
+    const isOwn = registration.name === query.service && !isNodeInstance(registration);
     // Other services gain instances all the time, which must displace nothing. Nothing displaces a release of the service.
-    const shift = row.service === query.service ? -Number(row.kind === 'release') : Number(row.kind === 'added');
-    rows.push({ row, rank: rank + shift * shortlyMs });
+    const shift = isOwn ? -Number(kind === 'release') : Number(kind === 'added');
+    rows.push({ toRow: () => toRow(group, query), rank: rank + shift * shortlyMs });
   }
   return rows;
 }
@@ -174,6 +190,6 @@ function listClusterRows({ clusterEvents }: Sources, query: TableQuery, fromMs: 
     const row: RecordedChange = isOwn
       ? { at, kind: 'expected', subject: service, service, ...(actor && { actors: [actor] }), text }
       : { at: since, ...(since !== at && { until: at }), kind: 'registry', subject: 'registry', text };
-    return { row, rank: rankAt(Date.parse(since), query) };
+    return { toRow: () => row, rank: rankAt(Date.parse(since), query) };
   });
 }

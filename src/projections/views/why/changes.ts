@@ -34,8 +34,13 @@ export interface Change extends Description {
 /**
  * @param events the events of one service, oldest first
  * @param versions the versions that ran before the events
+ * @param shown if it is given, only these of the events get a change
  */
-export function* findingChanges(events: readonly RegistryEvent[], versions: ReadonlySet<string>): Sliced<Change[]> {
+export function* findingChanges(
+  events: readonly RegistryEvent[],
+  versions: ReadonlySet<string>,
+  shown?: ReadonlySet<RegistryEvent>,
+): Sliced<Change[]> {
   const changes: Change[] = [];
   const removals = new Map<string, RegistryEvent>();
   const known = new Set(versions);
@@ -43,13 +48,15 @@ export function* findingChanges(events: readonly RegistryEvent[], versions: Read
     if (slice.isOver(longStep / 4)) yield;
     const { instance, previous } = event;
     if (isRemoval(event)) for (const key of listKeys(instance)) removals.set(key, event);
-    const removal = previous ? undefined : listKeys(instance).flatMap((key) => removals.get(key) ?? [])[0];
+    const removal =
+      previous || removals.size === 0 ? undefined : listKeys(instance).flatMap((key) => removals.get(key) ?? [])[0];
     if (removal) for (const key of listKeys(removal.instance)) removals.delete(key);
     // Once a new version has appeared, each further instance is stated with its version, so that a rollback shows too.
     const hasOtherVersion = known.add(instance.registration.version).size > Math.max(1, versions.size);
+    if (shown && !shown.has(event)) continue;
     const replaced = previous ?? removal?.instance;
     const description = replaced ? describeChange(event, replaced, removal) : describeStart(instance, hasOtherVersion);
-    if (description) changes.push({ ...description, event, replaced, removal });
+    if (description) changes.push({ event, replaced, removal, ...description });
   }
   return changes;
 }

@@ -1,5 +1,5 @@
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
-import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { serviceOf } from '../../../state/registry/catalog/packed-events.ts';
 import { type IndexRow, IndexSearch } from '../../history/event-index.ts';
@@ -29,7 +29,7 @@ export interface ReadBudget {
 
 export interface EventBatch {
   readonly events: Events;
-  /** The number of calm events that the batch omits. */
+  /** The number of events that the batch omits. */
   readonly skipped?: number;
   /** It is set at the end of a stretch of the history: the walk has returned all events as far as this time. */
   readonly reachedMs?: number | undefined;
@@ -38,8 +38,8 @@ export interface EventBatch {
 export interface Walk {
   /** Selects the events of one service. Without it, the walk returns all events. */
   readonly service?: string | undefined;
-  /** Allows the walk to omit the calm events (`EventClass`), where that saves work. */
-  readonly maySkipCalm?: boolean;
+  /** Allows a walk through all services to omit the events in memory that fail this test. */
+  readonly isNeeded?: (revision: number, history: LocalEvents) => boolean;
   /** The first revision to read. */
   readonly from: number;
   /** 1 reads towards the present, and -1 reads into the past. */
@@ -140,11 +140,14 @@ export class EventReader {
     return true;
   }
 
-  /** Returns the events of a walk. The walk ends early when it has `maxEvents`. */
+  /** Returns the events of a walk. The walk ends early when it has passed `maxEvents`. */
   async read(walk: Walk, maxEvents = Infinity): Promise<{ events: Events; isComplete: boolean }> {
     const [batches, events] = [this.walk(walk), [] as RegistryEvent[]];
     let step = await batches.next();
-    for (; !step.done && events.length < maxEvents; step = await batches.next()) events.push(...step.value.events);
+    for (let skipped = 0; !step.done && events.length + skipped < maxEvents; step = await batches.next()) {
+      events.push(...step.value.events);
+      skipped += step.value.skipped ?? 0;
+    }
     return { events, isComplete: step.value === true };
   }
 
@@ -198,7 +201,7 @@ export class EventReader {
   }
 
   /** Reads the next batch of the events of all services. */
-  *#scanningRecent({ position, direction, maySkipCalm }: Progress): Sliced<RecentEvents> {
+  *#scanningRecent({ position, direction, isNeeded }: Progress): Sliced<RecentEvents> {
     const recent = this.#recent;
     const events: RegistryEvent[] = [];
     let [end, last, skipped] = [position, 0, 0];
@@ -210,16 +213,23 @@ export class EventReader {
         continue;
       }
       last = end;
-      if (maySkipCalm && eventClass === 'calm') skipped++;
+      if (isNeeded && !isNeeded(end, recent)) skipped++;
       else events.push(recent.localAt(end) as RegistryEvent);
     }
     const lastMs = last > recent.startRevision ? recent.timeOf(last) : undefined;
     return { batches: last > 0 ? [{ events, skipped, lastMs }] : [], end };
   }
 
-  *#readingRecent(service: string, { position: from, direction }: Progress): Sliced<RecentEvents> {
+  *#readingRecent(service: string, { position: from, direction, isPast }: Progress): Sliced<RecentEvents> {
     const recent = this.#recent;
-    const events = yield* filtering(recent.ofService(service), (event) => this.#isInRange(event, from, direction));
+    const events: RegistryEvent[] = [];
+    const [after, last] = direction > 0 ? [from - 1, this.lastRevision] : [0, from];
+    for (const revision of recent.revisionsOf(service, after)) {
+      const isBatchFull =
+        revision <= last && events.push(recent.localAt(revision) as RegistryEvent) % eventsPerBatch === 0;
+      if (isBatchFull && direction < 0 && isPast(events.at(-1)?.atMs)) break;
+      if (slice.isOver()) yield;
+    }
     // The memory may have dropped events during a pause. The walk then reads them from the archive.
     if (from <= recent.startRevision) return { batches: [], end: from };
     if (direction > 0) return { batches: toBatches(events.reverse()), end: this.lastRevision + 1 };

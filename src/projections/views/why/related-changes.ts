@@ -1,7 +1,7 @@
 /** Reads what has changed around a problem: in the service, in its dependencies and callers, and on its hosts. */
 
 import { append } from '../../../shared/base/groups.ts';
-import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { filtering, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { endpointsOf } from '../../../shared/replicated/endpoints.ts';
@@ -9,7 +9,6 @@ import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { agentService, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
-import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { reaches } from '../reach.ts';
 import { CallTrail } from './call-trail.ts';
@@ -17,12 +16,11 @@ import { type Change, findingChanges } from './changes.ts';
 import { dependenciesOf, maxDependencies } from './dependencies.ts';
 import type { Walk } from './event-reader.ts';
 import type { Sources } from './investigation.ts';
+import { mayBeNear, placeReaders } from './place-marks.ts';
 
 /** The limits of one walk. Each service has its own, so that a crash loop cannot hide the changes of other services. */
 const maxEvents = 2_500;
 const budgetOfWalk = 30;
-/** With more hosts, parsing an address is cheaper than searching it for each of them. */
-const maxComparedHosts = 30;
 
 /** How much all walks together may read from the archive. */
 const totalBudget = 200;
@@ -38,18 +36,17 @@ export interface Problem {
   readonly beganMs: number;
 }
 
+const instanceBefore = (event: RegistryEvent): InstanceHeader => event.previous ?? event.instance;
+
 export class RelatedChanges {
   readonly changes: Change[] = [];
-  /** The registrations of the services that depend on this one, or that share its nodes or its addresses. */
-  readonly ofNeighbours: Change[] = [];
   /** This becomes false when a walk ends at a limit. */
   isComplete = true;
   readonly #sources: Sources;
   readonly #problem: Problem;
   /** The nodes, hosts and addresses of the service's instances. */
   readonly #places = new Set<unknown>();
-  /** An address can be one of those places only if it contains one of these hosts. An IPv6 address has many spellings. */
-  readonly #hosts = new Set(['[']);
+  #examined: ReadonlySet<string> = new Set();
   #beganRevision = 0;
   #budgetLeft = totalBudget;
 
@@ -65,23 +62,30 @@ export class RelatedChanges {
     this.#beganRevision = await reader.revisionAt(beganMs);
     const needed = new Set([service]);
     for (const name of needed) {
-      const { changes, declared } = await reader.run(this.#examining(name, await this.#readEvents(name)));
-      this.changes.push(...changes);
+      const events = await this.#readEvents({ service: name });
+      const declared = await reader.run(this.#findingDeclared(name, events));
+      this.changes.push(...(await reader.run(this.#findingChanges(name, events))));
       for (const each of [...(await reader.run(trail.findingCalled(name, environment, fromMs))), ...declared])
         if (needed.size <= maxDependencies) needed.add(each);
     }
     const others = new Set([...callers, agentService].filter((name) => !needed.has(name)));
     for (const name of others)
-      this.changes.push(...(await reader.run(this.#examining(name, await this.#readEvents(name)))).changes);
-    await reader.run(this.#addingNeighbours(await this.#readEvents(), new Set([...needed, ...others])));
+      this.changes.push(...(await reader.run(this.#findingChanges(name, await this.#readEvents({ service: name })))));
+    this.#examined = new Set([...needed, ...others]);
     return this;
   }
 
+  /** Returns the registrations of the other services that depend on this one, or that share its nodes or its addresses. */
+  async readNeighbours(): Promise<Change[]> {
+    const events = await this.#readEvents({ isNeeded: mayBeNear(this.#places, this.#problem.service) });
+    return this.#sources.reader.run(this.#findingNeighbours(events));
+  }
+
   /** Both walks start at the beginning of the problem, so that their limits cut off only the changes far from it. */
-  async #readEvents(service?: string): Promise<RegistryEvent[]> {
+  async #readEvents(selection: Pick<Walk, 'service' | 'isNeeded'>): Promise<RegistryEvent[]> {
     const [{ fromMs, untilMs }, from] = [this.#problem, this.#beganRevision];
-    const before = await this.#walk({ service, from, direction: -1, limitMs: fromMs });
-    const during = await this.#walk({ service, from: from + 1, direction: 1, limitMs: untilMs });
+    const before = await this.#walk({ ...selection, from, direction: -1, limitMs: fromMs });
+    const during = await this.#walk({ ...selection, from: from + 1, direction: 1, limitMs: untilMs });
     return [...before.toReversed(), ...during].filter(({ atMs }) => fromMs < atMs && atMs <= untilMs);
   }
 
@@ -96,20 +100,52 @@ export class RelatedChanges {
     return events;
   }
 
-  /** Returns the changes of a service that concern the problem's environment, and the dependencies that it declares there. */
-  *#examining(name: string, events: readonly RegistryEvent[]): Sliced<{ changes: Change[]; declared: Set<string> }> {
-    const [versions, declared] = [new Set<string>(), new Set<string>()];
-    const listed = this.#sources.catalog.service(name)?.headers() ?? [];
-    for (const instance of [...listed, ...events.map((event) => event.previous ?? event.instance)]) {
+  /** Returns the dependencies that a service declares in the problem's environment, and notes the places of its own service. */
+  *#findingDeclared(name: string, events: readonly RegistryEvent[]): Sliced<Set<string>> {
+    const declared = new Set<string>();
+    const isOwn = name === this.#problem.service;
+    for (const instance of [...(this.#sources.catalog.service(name)?.headers() ?? []), ...events.map(instanceBefore)]) {
       if (slice.isOver(longStep / 4)) yield;
-      if (!this.#concerns(instance)) continue;
-      if (instance.revision < (events[0]?.revision ?? 0)) versions.add(instance.registration.version);
-      for (const each of dependenciesOf(instance)) declared.add(each);
-      if (name === this.#problem.service) this.#notePlaces(instance);
+      const dependencies = dependenciesOf(instance);
+      // Most instances repeat what their peers declare, and it takes longer to find out whether they are reached.
+      if ((!isOwn && dependencies.every((each) => declared.has(each))) || !this.#concerns(instance)) continue;
+      for (const each of dependencies) declared.add(each);
+      if (isOwn) this.#notePlaces(instance);
     }
-    const concerns = ({ event: { instance }, replaced = instance }: Change): boolean =>
-      name === agentService ? this.#isOnOwnHost(instance) : this.#concerns(instance) || this.#concerns(replaced);
-    return { changes: (yield* findingChanges(events, versions)).filter(concerns), declared };
+    return declared;
+  }
+
+  /** Returns the changes of a service that concern the problem's environment, or else the problem's hosts. */
+  *#findingChanges(name: string, events: readonly RegistryEvent[]): Sliced<Change[]> {
+    const isOfNodes = name === agentService;
+    const shown = isOfNodes ? new Set(yield* filtering(events, this.#createHostTest())) : undefined;
+    if (events.length === 0 || shown?.size === 0) return [];
+    const changes = yield* findingChanges(events, yield* this.#findingVersions(name, events), shown);
+    const concerns = ({ event: { instance }, replaced }: Change): boolean =>
+      this.#concerns(instance) || (replaced !== undefined && this.#concerns(replaced));
+    return isOfNodes ? changes : yield* filtering(changes, concerns);
+  }
+
+  /** Returns the versions that ran before the events. It reads the listed instances only until it has seen each version. */
+  *#findingVersions(name: string, events: readonly RegistryEvent[]): Sliced<Set<string>> {
+    const [versions, firstRevision] = [new Set<string>(), events[0]?.revision ?? 0];
+    const note = (instance: InstanceHeader): void => {
+      const { version } = instance.registration;
+      if (instance.revision < firstRevision && !versions.has(version) && this.#concerns(instance))
+        versions.add(version);
+    };
+    const listed = this.#sources.catalog.service(name);
+    const { size } = new Set(Array.from(listed?.profiles() ?? [], ({ version }) => version));
+    for (const row of listed?.headers() ?? []) {
+      if (versions.size === size) break;
+      note(row);
+      if (slice.isOver()) yield;
+    }
+    for (const event of events) {
+      note(instanceBefore(event));
+      if (slice.isOver()) yield;
+    }
+    return versions;
   }
 
   /** Returns whether an instance is in the environment of the problem, or is reached from there. */
@@ -129,39 +165,36 @@ export class RelatedChanges {
 
   #notePlaces({ registration }: InstanceHeader): void {
     const located = registration.locate?.() ?? unpackRegistration(registration);
-    const endpoints = endpointsOf(located.interfaces);
-    for (const { host } of endpoints) this.#hosts.add(host.toLowerCase());
-    for (const place of [nodeNameOf(located), addressOf(located), endpoints[0]?.host])
+    for (const place of [
+      nodeNameOf(located),
+      addressOf(located),
+      endpointsOf(located.interfaces, undefined, 1)[0]?.host,
+    ])
       if (place !== undefined) this.#places.add(place);
   }
 
-  #isOnOwnHost({ registration }: RegistryEvent['instance']): boolean {
-    if (this.#places.has(nodeNameOf(registration)) || this.#places.has(registration.metadata.node_address)) return true;
-    return this.#mayHaveOwnAddress(registration) && this.#places.has(addressOf(registration));
+  #createHostTest(): (event: RegistryEvent) => boolean {
+    const [{ history }, mayBe] = [this.#sources, mayBeNear(this.#places, this.#problem.service)];
+    return (event) => (!history.classAt(event.revision) || mayBe(event.revision, history)) && this.#isOnOwnHost(event);
   }
 
-  /** Thousands of registrations can precede a problem, and this test saves the parsing of nearly all their addresses. */
-  #mayHaveOwnAddress({ interfaces }: Registration): boolean {
-    if (this.#hosts.size > maxComparedHosts) return true;
-    for (const type in interfaces) {
-      const address = interfaces[type]?.toLowerCase();
-      for (const host of this.#hosts) if (address?.includes(host)) return true;
-    }
-    return false;
+  #isOnOwnHost({ instance: { registration } }: RegistryEvent): boolean {
+    return placeReaders.some((read) => this.#places.has(read(registration)));
   }
 
-  *#addingNeighbours(events: readonly RegistryEvent[], known: ReadonlySet<string>): Sliced<void> {
+  *#findingNeighbours(events: readonly RegistryEvent[]): Sliced<Change[]> {
+    const found: Change[] = [];
     const byService = new Map<string, RegistryEvent[]>();
     for (const event of events) {
       if (slice.isOver(longStep / 4)) yield;
       const { name } = event.instance.registration;
-      const isNear =
-        this.#isOnOwnHost(event.instance) || dependenciesOf(event.instance).includes(this.#problem.service);
-      if (isNear && !known.has(name)) append(byService, name, event);
+      const isNear = dependenciesOf(event.instance).includes(this.#problem.service) || this.#isOnOwnHost(event);
+      if (isNear && !this.#examined.has(name)) append(byService, name, event);
     }
     for (const [name, own] of byService) {
-      const { changes } = yield* this.#examining(name, own);
-      this.ofNeighbours.push(...changes.filter(({ kind }) => kind === 'added' || kind === 'release'));
+      const changes = yield* this.#findingChanges(name, own);
+      found.push(...changes.filter(({ kind }) => kind === 'added' || kind === 'release'));
     }
+    return found;
   }
 }

@@ -108,7 +108,7 @@ async function readFailures(
   isEnough: (failure: Loss) => boolean = () => false,
 ) {
   const failures: Loss[] = [];
-  const batches = reader.walk({ ...walk, maySkipCalm: true });
+  const batches = reader.walk({ ...walk, isNeeded: (revision, history) => history.classAt(revision) !== 'calm' });
   // A check that was failing before a restart of the registry fails again after it, which is no new failure.
   const failing = new Set<number>();
   for (let read = 0; read < maxEvents; ) {

@@ -138,9 +138,10 @@ export class Timeline {
 
   *#readingRosters(now: Moment): Sliced<Census> {
     const census = yield* this.counting(this.#rosters, now.atMs, this.#past.unseen);
-    for (const series of this.#rosters.flatMap(({ failureSeries }) => failureSeries))
-      if (isFlapping(series) && this.covers(series.environment))
-        this.loops.set(series.sinceMs, series.failures.at(-1)?.atMs ?? 0);
+    for (const { failureSeries } of this.#rosters)
+      for (const series of failureSeries)
+        if (isFlapping(series) && this.covers(series.environment))
+          this.loops.set(series.sinceMs, series.failures.at(-1)?.atMs ?? 0);
     const alarming = new Set(census.alarming.map(({ of }) => of.id));
     for (const [id, alarm] of this.#openAlarms) if (!alarming.has(id) && this.#openAlarms.delete(id)) alarm.end = now;
     for (const [id, loss] of this.#open) {

@@ -168,6 +168,14 @@ export function writeReason<Kind extends ReasonKind>(reason: RecordedReason<Kind
  */
 export function readReason(text: string | undefined): RecordedReason | undefined {
   if (text === undefined) return undefined;
+  if (text !== lastRead.text) lastRead = { text, reason: parseReason(text) };
+  return lastRead.reason;
+}
+
+/** A report asks many times for the reason of each event, and the events of one outage mostly have the same one. */
+let lastRead: { readonly text?: string; readonly reason?: RecordedReason | undefined } = {};
+
+function parseReason(text: string): RecordedReason | undefined {
   for (const kind of reasonKinds) {
     const fields = wordings[kind].read(text);
     if (fields) return { kind, ...fields } as RecordedReason;

@@ -15,7 +15,9 @@ function stageRegistrations(historyEvents: number): Incidents {
   return stage;
 }
 
-async function walkBack(stage: Incidents, walk: Pick<Walk, 'maySkipCalm' | 'limitMs'>) {
+const isNotCalm: Walk['isNeeded'] = (revision, history) => history.classAt(revision) !== 'calm';
+
+async function walkBack(stage: Incidents, walk: Pick<Walk, 'isNeeded' | 'limitMs'>) {
   const reader = new EventReader(stage.history, new Scheduler(systemClock), {});
   const batches = reader.walk({ ...walk, from: reader.lastRevision, direction: -1, budget: { left: 1 } });
   const read = { names: [] as string[], examined: 0 };
@@ -27,7 +29,7 @@ async function walkBack(stage: Incidents, walk: Pick<Walk, 'maySkipCalm' | 'limi
 }
 
 test('a walk that skips calm events returns each crash and counts the rest, also after old events were dropped', async () => {
-  expect(await walkBack(stageRegistrations(350), { maySkipCalm: true })).toEqual({
+  expect(await walkBack(stageRegistrations(350), { isNeeded: isNotCalm })).toEqual({
     names: ['s1000', 's900', 's800', 's700'],
     examined: 350,
   });
@@ -37,5 +39,5 @@ test('a walk ends at the same time limit whether or not it skips calm events', a
   const stage = stageRegistrations(2_000);
   const limitMs = stage.wallMs - 310_000;
   expect((await walkBack(stage, { limitMs })).examined).toBe(500);
-  expect((await walkBack(stage, { limitMs, maySkipCalm: true })).examined).toBe(500);
+  expect((await walkBack(stage, { limitMs, isNeeded: isNotCalm })).examined).toBe(500);
 });
