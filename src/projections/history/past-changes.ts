@@ -1,12 +1,13 @@
+import type { LazyList } from '../../shared/base/lazy-list.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
-import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../../shared/model/history.ts';
+import type { HistoryPage, HistoryQuery, PastChange } from '../../shared/model/history.ts';
 import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
 import { datacenterOf, localDatacenter } from '../../shared/replicated/datacenters.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
-import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { type EventHistory, isFailure } from './event-history.ts';
+import { CountedChanges } from './counted-changes.ts';
+import type { EventHistory } from './event-history.ts';
 import { timesOf } from './event-index.ts';
 import { groupingChanges, toPastChange } from './grouped-changes.ts';
 import { visibleSideOf } from './visible-side.ts';
@@ -17,23 +18,14 @@ const maxGroupedChanges = 10_000;
 
 export const defaultHistoryLimit = 100;
 
-const maxIntervals = 240;
-const secondsPerDay = 86_400;
-/** The interval lengths, in seconds, that are easy to read on a chart. */
-const intervalLengths = [
-  ...[1, 2, 5, 10, 15, 30],
-  ...[60, 120, 300, 600, 900, 1_800],
-  ...[3_600, 7_200, 10_800, 21_600, 43_200, secondsPerDay],
-];
-
 /** The changes in the history that match a filter. Each event is checked only once, however many pages are read. */
 export class PastChanges {
   readonly #history: () => EventHistory;
   readonly #isWanted: (event: RegistryEvent) => boolean;
   readonly #filter: InstanceFilter;
+  readonly #isLocal: boolean;
   #checkedThrough = 0;
-  /** Revisions of the events that match, ascending. */
-  #matches: number[] = [];
+  readonly #matches = new CountedChanges();
 
   /**
    * @param history returns the current history. When the state is replaced, so is the history, by one with higher
@@ -43,6 +35,7 @@ export class PastChanges {
     this.#history = history;
     this.#isWanted = wantedBy(query);
     this.#filter = instanceFilterOf(query);
+    this.#isLocal = datacenterOf(this.#filter) === localDatacenter;
   }
 
   /**
@@ -52,33 +45,47 @@ export class PastChanges {
     yield* this.#checking();
     // All data for the page is captured here without yielding, so that it belongs to one state.
     const history = this.#history();
-    const matching = this.#matches.map((revision) => history.at(revision));
-    const end = before === undefined ? matching.length : lowerBound(this.#matches, before);
+    const { revisions: matches } = this.#matches;
+    const end = before === undefined ? matches.length : lowerBound(matches, before);
     const { startRevision, startMs, lastRevision: revision } = history;
     // A change in another region must not stretch the chart of the local changes.
-    const last = datacenterOf(this.#filter) === localDatacenter ? history.lastLocalRevision : revision;
+    const last = this.#isLocal ? history.lastLocalRevision : revision;
     const lastMs = last > startRevision ? history.timeOf(last) : startMs;
-    const events = matching.slice(Math.max(0, end - (grouped ? maxGroupedChanges : limit)), end).reverse();
+    const revisions = matches.slice(Math.max(0, end - (grouped ? maxGroupedChanges : limit)), end).reverse();
+    const [events, total] = [history.select(revisions), matches.length];
+    const counts = yield* this.#matches.counting(history, startMs, lastMs);
     const { changes, taken } = yield* describingChanges(events, this.#filter, grouped, limit);
-    const next = taken < end ? (events[taken - 1]?.revision ?? null) : null;
-    const counts = yield* counting(matching, startMs, lastMs);
+    const next = taken < end ? (revisions[taken - 1] ?? null) : null;
     const begin = { begins_after: startRevision, begins_at: formatTimestamp(startMs) };
     const searched_back_to = (next !== null && changes.at(-1)?.first_at) || begin.begins_at;
-    return { revision, page: { changes, total: matching.length, next, searched_back_to, ...begin, ...counts } };
+    return { revision, page: { changes, total, next, searched_back_to, ...begin, ...counts } };
   }
 
   /** Finds new events that match, and drops those that the history no longer has. */
   *#checking(): Sliced<void> {
-    for (;;) {
-      // The position is read again in each step, because another reader may have advanced it during a pause.
+    while (this.#checkedThrough < this.#history().lastRevision) {
       const history = this.#history();
-      this.#checkedThrough = Math.max(this.#checkedThrough, history.startRevision);
-      if (this.#checkedThrough === history.lastRevision) break;
-      const event = history.at(++this.#checkedThrough);
-      if (this.#isWanted(event)) this.#matches.push(event.revision);
-      if (slice.isOver()) yield;
+      const { lastRevision } = history;
+      for (const revision of this.#listCandidates(history)) {
+        if (slice.isOver()) yield;
+        // During a pause, another reader may have checked the event, or the history may have dropped it.
+        if (revision <= Math.max(this.#checkedThrough, history.startRevision)) continue;
+        this.#checkedThrough = revision;
+        const event = history.at(revision);
+        if (this.#isWanted(event)) this.#matches.add(event);
+      }
+      this.#checkedThrough = Math.max(this.#checkedThrough, lastRevision);
     }
-    this.#matches.splice(0, lowerBound(this.#matches, this.#history().startRevision + 1));
+    this.#matches.dropThrough(this.#history().startRevision);
+  }
+
+  /** Yields in order the unchecked revisions that can match. The history links the local events of each service. */
+  *#listCandidates(history: EventHistory): Iterable<number> {
+    const [{ services }, { startRevision, lastRevision }] = [this.#filter, history];
+    const checked = Math.max(this.#checkedThrough, startRevision);
+    if (services && this.#isLocal)
+      yield* Float64Array.from(services.flatMap((name) => [...history.revisionsOf(name, checked)])).sort();
+    else for (let revision = checked + 1; revision <= lastRevision; revision++) yield revision;
   }
 }
 
@@ -104,12 +111,12 @@ export function wantedBy(query: HistoryQuery): (event: RegistryEvent) => boolean
  * @returns up to `limit` changes, and the number of events that they stand for
  */
 export function* describingChanges(
-  events: readonly RegistryEvent[],
+  events: LazyList<RegistryEvent>,
   filter: InstanceFilter,
   grouped: boolean,
   limit: number,
 ): Sliced<{ readonly changes: readonly PastChange[]; readonly taken: number }> {
-  const shown = events.map((event) => visibleSideOf(event, filter));
+  const shown = Array.from(events, (event) => visibleSideOf(event, filter));
   const groups = yield* groupingChanges(shown, grouped, limit);
   const changes: PastChange[] = [];
   for (const group of groups) {
@@ -119,42 +126,6 @@ export function* describingChanges(
   return { changes, taken: groups.reduce((sum, { count }) => sum + count, 0) };
 }
 
-/**
- * Counts changes and failures, in total and per interval. A leader's clock can be wrong, so times are not always in
- * order.
- */
-function* counting(
-  events: readonly RegistryEvent[],
-  startMs: number,
-  lastMs: number,
-): Sliced<Pick<HistoryPage, 'failures' | 'intervals' | 'interval_seconds'>> {
-  const [fromMs, toMs] = [Math.min(startMs, lastMs), Math.max(startMs, lastMs)];
-  const interval_seconds = lengthOfInterval(toMs - fromMs);
-  const intervals = new Map<number, Counts>();
-  let failures = 0;
-  /** The leases that became unhealthy in these events. Their later expiry or crash does not count as a second failure. */
-  const unhealthy = new Set<number>();
-  for (const event of events) {
-    if (slice.isOver()) yield;
-    const number = Math.floor(Math.min(toMs, Math.max(fromMs, event.atMs)) / 1_000 / interval_seconds);
-    const counts = intervals.get(number) ?? { changes: 0, failures: 0 };
-    if (counts.changes === 0) intervals.set(number, counts);
-    counts.changes++;
-    if (!isFailure(event)) continue;
-    if (event.type === 'status') unhealthy.add(eventHeaderOf(event).instance.leaseId);
-    else if (unhealthy.delete(event.instance.leaseId) && event.previous?.status === 'unhealthy') continue;
-    counts.failures++;
-    failures++;
-  }
-  return {
-    failures,
-    intervals: [...intervals]
-      .sort(([a], [b]) => a - b)
-      .map(([number, counts]) => ({ at: formatTimestamp(number * interval_seconds * 1_000), ...counts })),
-    interval_seconds,
-  };
-}
-
 /** Which of the matching changes to return. */
 export type PageOfHistory = Pick<HistoryQuery, 'before' | 'grouped' | 'limit'>;
 
@@ -162,15 +133,4 @@ export interface ReadPage {
   readonly page: HistoryPage;
   /** The revision of the state that the page shows. */
   readonly revision: number;
-}
-
-type Counts = { -readonly [K in Exclude<keyof ChangesInInterval, 'at'>]: number };
-
-/**
- * Picks the shortest interval that covers the duration in `maxIntervals`. One is spare, as both ends can be partial
- * intervals.
- */
-function lengthOfInterval(durationMs: number): number {
-  const least = durationMs / 1_000 / (maxIntervals - 1);
-  return intervalLengths.find((length) => length >= least) ?? Math.ceil(least / secondsPerDay) * secondsPerDay;
 }
