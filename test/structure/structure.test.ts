@@ -52,7 +52,7 @@ describe('the folders of src', () => {
 
   test('the state machine and its views import no package that does I/O', () => {
     const pure = /^(shared\/(replicated|model|consul|search)|state(?!\/migration)|projections(?!\/history\/archive))\//;
-    const harmless = ['node:crypto', 'node:v8', 'minisearch', 'porter2', 'semver', 'zod'];
+    const harmless = ['node:crypto', 'node:v8', 'minisearch', 'minisearch/SearchableMap', 'porter2', 'semver', 'zod'];
     const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
     expect(others.map(shown)).toEqual([]);
   });

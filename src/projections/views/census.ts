@@ -3,17 +3,17 @@
  * that need a closer look. It follows the changes, so a report reads only the services that have changed since the last one.
  */
 
-import type { Sliced } from '../../shared/base/slices.ts';
-import { slice } from '../../shared/base/slices.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Environment, Status } from '../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { ServiceTable } from './service-table.ts';
 import type { Covers } from './subject.ts';
-import { countsAmong, covering, environmentsOf, nodeAmong } from './subject.ts';
+import { countsAmong, covering, environmentsOf, listedAmong } from './subject.ts';
 import { findEarlierRows } from './verdict/counted-once.ts';
-import { isBesideProduction, isOutsideProduction } from './verdict/needs.ts';
+import { findingNeeds } from './verdict/needs.ts';
 import { mayLackChecks } from './verdict/not-checked.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 /** The numbers of processes. `notChecked` counts the serving ones that nothing checks. */
@@ -24,8 +24,8 @@ interface Part extends Counts {
   readonly environment: Environment;
 }
 
-interface Needs {
-  readonly environment: Environment;
+interface Counted {
+  readonly parts: readonly Part[];
   readonly dependencies: readonly string[];
 }
 
@@ -42,9 +42,9 @@ const censuses = new WeakMap<ReadonlyCatalog, Census>();
 
 /** Returns the census of a catalog, with at least the changes that were applied before the call. */
 export function* takingCensus(catalog: ReadonlyCatalog): Sliced<Census> {
-  const census = censuses.get(catalog) ?? new Census();
+  const census = censuses.get(catalog) ?? new Census(catalog);
   censuses.set(catalog, census);
-  yield* census.following(catalog);
+  yield* census.following();
   return census;
 }
 
@@ -53,26 +53,21 @@ export class Census {
   readonly environments = new Map<Environment, Totals>();
   /** The services whose listed instances can need attention. */
   readonly doubtful = new Set<string>();
-  /** The services that have no instance in production, where other services can need them. */
-  readonly outsideProduction = new Set<string>();
+  /** The listed services that have no instance in an environment in which another service needs them. */
+  readonly neededElsewhere = new Set<string>();
   readonly inPreviews = new Set<string>();
-  /** The services that have dependencies in a lasting environment other than production, with those dependencies. */
-  readonly #needs = new Map<string, readonly Needs[]>();
-  readonly #parts = new Map<string, readonly Part[]>();
-  /** A service stays here until it has been counted, because several reports can run in turns, and each can be abandoned. */
-  readonly #outdated = new Set<string>();
+  readonly #catalog: ReadonlyCatalog;
+  readonly #counted = new ServiceTable<Counted>((name, service, before) => this.#counting(name, service, before));
+  /** This table examines each service again after a change of that service or of a dependent. */
+  readonly #needed = new ServiceTable<true>((name, service) => this.#examiningNeeds(name, service));
 
-  *following(catalog: ReadonlyCatalog): Sliced<void> {
-    for (const name of catalog.takeChanged() ?? [...this.#parts.keys(), ...catalog.names]) this.#outdated.add(name);
-    for (const name of [...this.#outdated]) {
-      if (slice.isOver()) yield;
-      if (!this.#outdated.has(name)) continue;
-      const service = catalog.service(name);
-      const { revision, size } = service ?? {};
-      this.#store(name, service ? yield* countingParts(service) : [], catalog.service(name));
-      const isCurrent = catalog.service(name) === service && service?.revision === revision && service?.size === size;
-      setMembership(this.#outdated, name, !isCurrent);
-    }
+  constructor(catalog: ReadonlyCatalog) {
+    this.#catalog = catalog;
+  }
+
+  *following(): Sliced<void> {
+    yield* this.#counted.following(this.#catalog);
+    yield* this.#needed.following(this.#catalog);
   }
 
   /** Returns the sum over the environments that pass a test. */
@@ -82,28 +77,24 @@ export class Census {
     return sum;
   }
 
-  /** Returns the listed services that an environment other than production needs, and in which they have no instance. */
-  *findingNeededElsewhere(catalog: ReadonlyCatalog): Sliced<ReadonlySet<string>> {
-    const found = new Set<string>();
-    for (const needs of this.#needs.values())
-      for (const { environment, dependencies } of needs) {
-        if (slice.isOver(dependencies.length)) yield;
-        for (const name of dependencies) if (catalog.service(name)?.sizeIn(environment) === 0) found.add(name);
-      }
-    return found;
+  *#counting(name: string, service: ListedService | undefined, before?: Counted): Sliced<Counted | undefined> {
+    const parts = service ? yield* countingParts(service) : [];
+    for (const part of before?.parts ?? []) this.#count(name, part, -1);
+    for (const part of parts) this.#count(name, part, 1);
+    setMembership(this.doubtful, name, !!service && (!isPlainlyUp(service) || !!service.clashingSpellings()));
+    setMembership(this.inPreviews, name, !!service?.environments.some(isPreview));
+    const dependencies = service?.node().dependencies ?? [];
+    this.#needed.outdate(this.#catalog, dependencies.concat(before?.dependencies ?? []));
+    if (slice.isOver(dependencies.length)) yield;
+    return service && { parts, dependencies };
   }
 
-  #store(name: string, parts: readonly Part[], service: ListedService | undefined): void {
-    for (const part of this.#parts.get(name) ?? []) this.#count(name, part, -1);
-    for (const part of parts) this.#count(name, part, 1);
-    if (parts.length > 0) this.#parts.set(name, parts);
-    else this.#parts.delete(name);
-    const needs = service ? needsBesideProduction(service) : [];
-    if (needs.length > 0) this.#needs.set(name, needs);
-    else this.#needs.delete(name);
-    setMembership(this.doubtful, name, !!service && (!isPlainlyUp(service) || !!service.clashingSpellings()));
-    setMembership(this.outsideProduction, name, !!service && isOutsideProduction(service));
-    setMembership(this.inPreviews, name, !!service?.environments.some(isPreview));
+  *#examiningNeeds(name: string, service: ListedService | undefined): Sliced<true | undefined> {
+    const isLacking: Covers = (each = assumedEnvironment) => !isPreview(each) && !listedAmong(service, covering(each));
+    const mayLack = service && this.#catalog.dependents.countOf(name) > 0 && [...this.environments.keys()].some(isLacking);
+    const isNeeded = !!mayLack && [...(yield* findingNeeds(this.#catalog, name, isLacking))].some(isLacking);
+    setMembership(this.neededElsewhere, name, isNeeded);
+    return isNeeded || undefined;
   }
 
   #count(name: string, part: Part, change: 1 | -1): void {
@@ -114,13 +105,6 @@ export class Census {
     if (totals.services > 0) this.environments.set(part.environment, totals);
     else this.environments.delete(part.environment);
   }
-}
-
-function needsBesideProduction(service: ListedService): Needs[] {
-  return service.environments.filter(isBesideProduction).flatMap((environment) => {
-    const { dependencies } = nodeAmong(service, covering(environment));
-    return dependencies.length > 0 ? { environment, dependencies } : [];
-  });
 }
 
 function setMembership(names: Set<string>, name: string, isMember: boolean): void {

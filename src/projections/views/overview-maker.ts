@@ -109,7 +109,7 @@ export function* makingOverview(
 function listDoubtful(
   { catalog, rosters, lost }: Sources,
   census: Census,
-  ...others: readonly Iterable<string>[]
+  reported: Iterable<string>,
 ): Iterable<string> {
   return distinctIn([
     examinedMissing(catalog),
@@ -117,11 +117,11 @@ function listDoubtful(
     rosters.notableServices(),
     lost.keys(),
     [...census.doubtful],
-    [...census.outsideProduction].filter((name) => catalog.dependents.countOf(name) > 0),
+    [...census.neededElsewhere],
     // An environment that all instances have left for another one looks like a finished job.
     [...rosters.unsettledServices()].filter((name) => catalog.has(name)),
     Array.from(rosters.claims.ofPreviews, ({ service }) => service),
-    ...others,
+    reported,
   ]);
 }
 
@@ -137,8 +137,7 @@ function* examiningServices(sources: Sources, census: Census) {
   const { services: inProduction = 0 } = census.environments.get(assumedEnvironment) ?? {};
   if (inProduction === Number(catalog.has(membersService))) troubles.delete(assumedEnvironment);
   let missing = 0;
-  const needed = yield* census.findingNeededElsewhere(catalog);
-  for (const service of listDoubtful(sources, census, reported.keys(), needed)) {
+  for (const service of listDoubtful(sources, census, reported.keys())) {
     if (slice.isOver(rosters.of(service).some(({ isAtRest }) => !isAtRest) ? longStep : 1)) yield;
     const whole = yield* verdicts.judging(service);
     for (const environment of new Set(verdictsOf(whole).filter(isInTrouble).map(environmentOfVerdict)))

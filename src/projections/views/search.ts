@@ -1,48 +1,34 @@
-import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
+import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { SearchHit } from '../../shared/model/overview.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
-import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
-
-/**
- * Above this length, a search text counts as expensive. A substring search can take time in proportion to the product
- * of both lengths, which is a millisecond for 10 KB.
- */
-const longText = 32;
-
-/** The kinds of hit whose value several services can share. */
-const sharedKinds = ['tag', 'owner', 'region'] as const;
-
-/** The hit for each such value, which counts its services. */
-type SharedHits = Map<string, SearchHit>;
+import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
+import type { Row } from '../../state/registry/catalog/rows.ts';
+import { type Block, type Label, sharedKinds, takingSearchIndex } from './search-index.ts';
+import { stepsToCompare } from './substring-index.ts';
 
 const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
 
 /**
- * Searches the catalog for a text in slices, and returns the best hits first. It sees each service as that service is
+ * Searches the catalog for a text in slices, and returns the best hits first. It sees each instance as that instance is
  * when the search reaches it.
  */
 export function* searching(catalog: ReadonlyCatalog, text: string, limit: number): Sliced<readonly SearchHit[]> {
-  const search = new TextSearch(text, limit);
-  yield* search.inServices(servicesOf(catalog));
+  const index = yield* takingSearchIndex(catalog);
+  const search = new TextSearch(catalog, text, limit);
+  yield* search.inLabels(yield* index.findingLabels(text));
+  yield* search.inNames(yield* index.findingNamed(text));
   yield* search.inMissing(catalog.dependents.missing);
-  if (!search.isFull) yield* search.inInstances(servicesOf(catalog));
+  if (!search.isFull) yield* search.inInstances(yield* index.findingBlocks(text));
   return search.hits;
-}
-
-/** Iterates over the services by name. The iteration stays valid if the catalog changes between two steps. */
-function* servicesOf(catalog: ReadonlyCatalog): Iterable<ListedService> {
-  for (const name of [...catalog.names]) {
-    const service = catalog.service(name);
-    if (service) yield service;
-  }
 }
 
 /** A case-insensitive substring search that keeps only the best hits. */
 class TextSearch {
+  readonly #catalog: ReadonlyCatalog;
   readonly #text: string;
   readonly #lowerCase: string;
   /**
@@ -52,9 +38,11 @@ class TextSearch {
   readonly #beginsVersion: boolean;
   readonly #limit: number;
   readonly #step: number;
+  readonly #instances = new Set<string>();
   readonly #hits: TopN<{ readonly rank: number; readonly hit: SearchHit }>;
 
-  constructor(text: string, limit: number) {
+  constructor(catalog: ReadonlyCatalog, text: string, limit: number) {
+    this.#catalog = catalog;
     this.#text = text;
     this.#lowerCase = text.toLowerCase();
     this.#beginsVersion = /^\d+\./.test(text);
@@ -63,7 +51,7 @@ class TextSearch {
       limit,
       (one, other) => one.rank < other.rank || (one.rank === other.rank && one.hit.match < other.hit.match),
     );
-    this.#step = text.length > longText ? longStep : 1;
+    this.#step = stepsToCompare(text);
   }
 
   /**
@@ -78,32 +66,24 @@ class TextSearch {
     return this.#hits.total >= this.#limit;
   }
 
-  /** Finds services, tags, owners, regions, nodes, and instances with exactly this id. */
-  *inServices(services: Iterable<ListedService>): Sliced<void> {
-    const shared: SharedHits = new Map();
-    for (const service of services) {
-      const { name } = service;
-      if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
-      const named = service.find(this.#text);
-      if (named) this.#addInstance(named);
-      if (standsForNodes(name)) yield* this.#inNodes(service);
-      if (slice.isOver()) yield;
-      yield* this.#inSharedValues(service, shared);
-    }
-    for (const hit of shared.values()) {
-      this.#add(hit);
-      if (slice.isOver()) yield;
+  /** Finds services, tags, owners and regions. */
+  *inLabels(labels: readonly Label[]): Sliced<void> {
+    for (const { kind, value: match, services } of labels) {
+      if (slice.isOver(this.#step)) yield;
+      if (services === 0 || !this.#isIn(match)) continue;
+      const service = kind === 'service' && this.#catalog.service(match);
+      if (service) this.#add({ kind, service: match, match, status: service.status });
+      else if (kind !== 'service') this.#add({ kind, match, services });
     }
   }
 
-  *#inSharedValues(service: ListedService, shared: SharedHits): Sliced<void> {
-    for (const kind of sharedKinds) {
-      for (const match of service.valuesOf(kind)) {
-        if (slice.isOver(this.#step)) yield;
-        if (!this.#isIn(match)) continue;
-        const key = `${kind} ${match}`;
-        shared.set(key, { kind, match, services: (shared.get(key)?.services ?? 0) + 1 });
-      }
+  /** Finds the instances with exactly this id, and nodes. */
+  *inNames(blocks: readonly Block[]): Sliced<void> {
+    for (const { service, ids } of blocks) {
+      if (slice.isOver()) yield;
+      const named = ids.includes(this.#text) && this.#catalog.find(service, this.#text);
+      if (named) this.#addInstance(named);
+      if (standsForNodes(service)) yield* this.#inNodes(service, ids);
     }
   }
 
@@ -116,14 +96,14 @@ class TextSearch {
   }
 
   /** Fills the result up to its limit with instances whose id, address or version contains the text. */
-  *inInstances(services: Iterable<ListedService>): Sliced<void> {
+  *inInstances(blocks: readonly Block[]): Sliced<void> {
     const pattern = new RegExp(this.#text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
-    for (const service of services) {
-      for (const registration of service.sortedRegistrations()) {
-        const { id, version } = registration;
-        const mayMatch = pattern.test(id) || pattern.test(version) || registration.mayHaveAddressWith(pattern);
-        const instance = mayMatch && id !== this.#text && service.find(id);
-        if (instance) this.#addInstance(instance);
+    const mayMatch = ({ registration }: Row): boolean =>
+      pattern.test(registration.id) || pattern.test(registration.version) || registration.mayHaveAddressWith(pattern);
+    for (const { service, ids } of blocks) {
+      for (const id of ids) {
+        const row = id !== this.#text && this.#catalog.headerOf(service, id);
+        if (row && mayMatch(row)) this.#addInstance(instanceOf(row));
         if (this.isFull) return;
         if (slice.isOver(this.#step)) yield;
       }
@@ -131,12 +111,12 @@ class TextSearch {
   }
 
   /** The hit for a node is its own instance, with the node's name as the match. */
-  *#inNodes(agents: ListedService): Sliced<void> {
-    for (const instance of agents.instances()) {
-      const { registration, status } = instance;
-      const match = nodeNameOf(registration);
-      if (match !== undefined && this.#isIn(match))
-        this.#add({ kind: 'instance', service: agents.name, instance: registration.id, match, status });
+  *#inNodes(service: string, ids: readonly string[]): Sliced<void> {
+    for (const id of ids) {
+      const instance = this.#catalog.find(service, id);
+      const match = instance && nodeNameOf(instance.registration);
+      if (instance && match !== undefined && this.#isIn(match))
+        this.#add({ kind: 'instance', service, instance: id, match, status: instance.status });
       if (slice.isOver(this.#step)) yield;
     }
   }
@@ -163,6 +143,9 @@ class TextSearch {
   }
 
   #add(hit: SearchHit): void {
+    const key = hit.instance && `${hit.service}/${hit.instance}`;
+    if (key && this.#instances.has(key)) return;
+    if (key) this.#instances.add(key);
     this.#hits.take({ rank: this.#rankOf(hit), hit });
   }
 

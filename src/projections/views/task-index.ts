@@ -12,6 +12,7 @@ import { searchedTextOf } from '../../shared/search/searched-text.ts';
 import { termsOf, weightedTermsOf } from '../../shared/search/terms.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { ServiceTable } from './service-table.ts';
 
 /** The estimated heap that the index needs for each distinct term, and for each character of the indexed terms. */
 const bytesPerTerm = 700;
@@ -53,7 +54,7 @@ export class TaskIndex {
     tokenize: (terms) => terms.split(' '),
     processTerm: (term) => term,
   });
-  readonly #services = new Map<string, Indexed>();
+  readonly #services = new ServiceTable<Indexed>((_name, service, before) => this.#indexing(service, before));
   /**
    * The number of offers that contain each term. This map gives the number of terms cheaply, whereas MiniSearch would
    * visit all terms.
@@ -67,23 +68,19 @@ export class TaskIndex {
     this.#maxBytes = maxBytes;
   }
 
-  /** Indexes the services that have changed. Calls must not overlap. */
+  /** Indexes the services that have changed. */
   *updating(catalog: ReadonlyCatalog, revision: number): Sliced<{ value: TaskIndex; revision: number }> {
-    for (const [name, { offers }] of this.#services) {
-      if (slice.isOver()) yield;
-      if (catalog.has(name)) continue;
-      yield* this.#removing(offers);
-      this.#services.delete(name);
-    }
-    for (const service of [...catalog.allServices()]) {
-      if (slice.isOver()) yield;
-      if (this.#services.get(service.name)?.node !== service.node()) yield* this.#indexing(service);
-    }
+    yield* this.#services.following(catalog);
     return { value: this, revision };
   }
 
-  *#indexing(service: ListedService): Sliced<void> {
+  *#indexing(service: ListedService | undefined, indexed: Indexed | undefined): Sliced<Indexed | undefined> {
+    if (!service) {
+      yield* this.#removing(indexed?.offers ?? []);
+      return undefined;
+    }
     const node = service.node();
+    if (indexed?.node === node) return indexed;
     const described = new Map<string, Registration>();
     for (const instance of service.sorted()) {
       const { registration } = instance;
@@ -93,7 +90,7 @@ export class TaskIndex {
       if (rankOf(instance) !== never && !described.get(id)?.metadata.mcp_tools) described.set(id, registration);
       if (slice.isOver()) yield;
     }
-    const before = new Map(this.#services.get(service.name)?.offers.map((offer) => [offer.id, offer]));
+    const before = new Map(indexed?.offers.map((offer) => [offer.id, offer]));
     const offers: Offer[] = [];
     for (const [id, registration] of described) {
       // The offer is removed and added again without a `yield` in between, so that no search can miss it.
@@ -107,7 +104,7 @@ export class TaskIndex {
       if (slice.isOver(longStep)) yield;
     }
     yield* this.#removing(before.values());
-    this.#services.set(service.name, { node, offers });
+    return { node, offers };
   }
 
   *#removing(offers: Iterable<Offer>): Sliced<void> {

@@ -62,6 +62,8 @@ export interface MemoryBudget {
   readonly sharedMetadata: number;
   /** The limit for the index of the search by task. */
   readonly taskIndex: number;
+  /** The limit for the index of the search by text. It applies to names, to instances and to nodes separately. */
+  readonly searchIndex: number;
   /** The parsed registrations of the rows that are being read. */
   readonly objects: number;
 }
@@ -85,6 +87,7 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     listings: heapBytes / 64,
     sharedMetadata: Math.min(8 * mebibyte, heapBytes / 64),
     taskIndex: heapBytes / 16,
+    searchIndex: heapBytes / 64,
     objects: heapBytes / 16,
   };
 }

@@ -1,0 +1,172 @@
+/**
+ * Knows where a search of the catalog can have hits. The first search builds the index, and each later search updates it for
+ * the services that have changed. The index only narrows the search: `search.ts` decides what matches.
+ */
+
+import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
+import { longStep, type Sliced, slice, sorting } from '../../shared/base/slices.ts';
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
+import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { hideSecrets } from '../../shared/replicated/secrets.ts';
+import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import type { Row } from '../../state/registry/catalog/rows.ts';
+import { ServiceTable } from './service-table.ts';
+import { SubstringIndex } from './substring-index.ts';
+
+/** The kinds of hit whose value several services can share. */
+export const sharedKinds = ['tag', 'owner', 'region'] as const;
+
+/** The name of a service, or a tag, an owner or a region with the number of its services. */
+export interface Label {
+  readonly kind: 'service' | (typeof sharedKinds)[number];
+  readonly value: string;
+  services: number;
+}
+
+/** Instances of one service whose ids follow each other. They share one text, which saves most of the index's memory. */
+export interface Block {
+  readonly service: string;
+  readonly ids: readonly string[];
+  /** The highest revision of the instances. Each change of one of them raises it. */
+  revision: number;
+}
+
+/** The hash of an id decides whether a block ends with it, so a new instance changes no block but its own. */
+const blockSizes = { usual: 16, most: 32 } as const;
+
+/** It stands on both sides of an id in the text of a block, so that a search can ask for a whole id. */
+const idMark = '\t';
+
+interface Indexed {
+  readonly labels: readonly Label[];
+  readonly blocks: readonly Block[];
+}
+
+const indexes = new WeakMap<ReadonlyCatalog, SearchIndex>();
+
+/** Returns the index of a catalog, with at least the changes that were applied before the call. */
+export function* takingSearchIndex(catalog: ReadonlyCatalog): Sliced<SearchIndex> {
+  const index = indexes.get(catalog) ?? new SearchIndex();
+  indexes.set(catalog, index);
+  yield* index.following(catalog);
+  return index;
+}
+
+export class SearchIndex {
+  readonly #services = new ServiceTable<Indexed>((name, service, before) => this.#indexing(name, service, before));
+  readonly #labelsByKey = new Map<string, Label>();
+  readonly #labels = new SubstringIndex<Label>(processBudget.searchIndex);
+  readonly #instances = new SubstringIndex<Block>(processBudget.searchIndex);
+  /** The blocks of the service that stands for the nodes. */
+  readonly #nodes = new SubstringIndex<Block>(processBudget.searchIndex);
+
+  following(catalog: ReadonlyCatalog): Sliced<void> {
+    return this.#services.following(catalog);
+  }
+
+  findingLabels(text: string): Sliced<Label[]> {
+    return this.#labels.finding(text);
+  }
+
+  /** Finds the blocks that can have an instance with exactly this id, or a node whose name contains the text. */
+  *findingNamed(text: string): Sliced<readonly Block[]> {
+    const withId = yield* this.#instances.finding(idMark + text + idMark);
+    return yield* sorting(withId.concat(yield* this.#nodes.finding(text)), byServiceAndId);
+  }
+
+  /** Finds the blocks in which an id, an address or a version can contain the text. */
+  *findingBlocks(text: string): Sliced<readonly Block[]> {
+    const blocks = yield* this.#instances.finding(text);
+    return yield* sorting(blocks.concat(yield* this.#nodes.finding(text)), byServiceAndId);
+  }
+
+  *#indexing(name: string, service: ListedService | undefined, before: Indexed | undefined) {
+    const blocks = yield* this.#indexingBlocks(name, service?.sortedHeaders() ?? [], before?.blocks ?? []);
+    const labels = yield* this.#indexingLabels(service, before?.labels ?? []);
+    return service && { labels, blocks };
+  }
+
+  *#indexingLabels(service: ListedService | undefined, before: readonly Label[]): Sliced<Label[]> {
+    const [labels, obsolete] = [new Set<Label>(), new Set(before)];
+    for (const [kind, value] of service ? listLabels(service) : []) {
+      if (slice.isOver()) yield;
+      const label = this.#labelsByKey.get(`${kind} ${value}`) ?? { kind, value, services: 0 };
+      if (!labels.has(label) && !obsolete.delete(label)) this.#count(label, 1);
+      labels.add(label);
+    }
+    for (const label of obsolete) {
+      if (slice.isOver()) yield;
+      this.#count(label, -1);
+    }
+    return [...labels];
+  }
+
+  #count(label: Label, change: 1 | -1): void {
+    const key = `${label.kind} ${label.value}`;
+    if (label.services === 0) {
+      this.#labelsByKey.set(key, label);
+      this.#labels.set(label, [label.value]);
+    }
+    label.services += change;
+    if (label.services > 0) return;
+    this.#labelsByKey.delete(key);
+    this.#labels.delete(label);
+  }
+
+  *#indexingBlocks(service: string, rows: Iterable<Row>, before: readonly Block[]): Sliced<Block[]> {
+    const index = standsForNodes(service) ? this.#nodes : this.#instances;
+    const obsolete = new Map(before.map((block) => [block.ids[0], block]));
+    const blocks: Block[] = [];
+    for (const own of inBlocks(rows)) {
+      if (slice.isOver(own.length)) yield;
+      const ids = own.map(({ registration }) => registration.id);
+      const revision = Math.max(...own.map((row) => row.revision));
+      const known = obsolete.get(ids[0]);
+      const isKept = known?.ids.length === ids.length && known.ids.every((id, at) => id === ids[at]);
+      const block = isKept ? known : { service, ids, revision: -1 };
+      if (isKept) obsolete.delete(ids[0]);
+      if (block.revision !== revision) index.set(block, yield* listingTexts(own));
+      block.revision = revision;
+      blocks.push(block);
+    }
+    // The old blocks go last, so that a search during a pause misses no instance. It may see an instance twice.
+    for (const block of obsolete.values()) {
+      if (slice.isOver()) yield;
+      index.delete(block);
+    }
+    return blocks;
+  }
+}
+
+function* listLabels(service: ListedService): Iterable<readonly [Label['kind'], string]> {
+  yield ['service', service.name];
+  for (const kind of sharedKinds) for (const value of service.valuesOf(kind)) yield [kind, value];
+}
+
+function* inBlocks(rows: Iterable<Row>): Iterable<Row[]> {
+  const block: Row[] = [];
+  for (const row of rows) {
+    const isFull = block.push(row) === blockSizes.most;
+    if (isFull || hashOfText(row.registration.id) % blockSizes.usual === 0) yield block.splice(0);
+  }
+  if (block.length > 0) yield block;
+}
+
+/** A node is found only by its name. The index has no secret of an address, as no search may find one. */
+function* listingTexts(rows: readonly Row[]): Sliced<string[]> {
+  const texts: string[] = [];
+  for (const { registration } of rows) {
+    const { name, id, version } = registration;
+    const { interfaces, metadata } = registration.locate();
+    if (isNodeInstance({ name, metadata })) texts.push(`${nodeNameOf({ metadata })}\n`);
+    else texts.push(idMark, id, idMark, version, ...Object.values(interfaces).map((each) => `\n${hideSecrets(each)}`));
+    if (slice.isOver(longStep / 4)) yield;
+  }
+  return texts;
+}
+
+function byServiceAndId(one: Block, other: Block): number {
+  if (one.service !== other.service) return one.service < other.service ? -1 : 1;
+  return (one.ids[0] ?? '') < (other.ids[0] ?? '') ? -1 : 1;
+}
