@@ -1,4 +1,5 @@
 import { append } from '../../shared/base/groups.ts';
+import type { LazyList } from '../../shared/base/lazy-list.ts';
 import { memoize } from '../../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { PastChange } from '../../shared/model/history.ts';
@@ -38,17 +39,17 @@ export interface ChangeGroup {
  * @param combines if false, each change is a group of its own
  */
 export function* groupingChanges(
-  events: readonly RegistryEvent[],
+  events: LazyList<RegistryEvent>,
   combines: boolean,
   maxGroups: number,
 ): Sliced<readonly ChangeGroup[]> {
   const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { instances: Map<string, Instance> })[] =
     [];
   const byKind = new Map<string, (typeof groups)[number]>();
-  const classify = combines ? yield* preparingClassifier(events) : undefined;
+  const classifier = combines ? new Classifier(events) : undefined;
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
-    const { kind = '', ofNode } = classify?.(event) ?? {};
+    const { kind = '', ofNode } = classifier ? yield* classifier.classifying(event) : {};
     const { name, id } = event.instance.registration;
     const key = `${name}/${id}`;
     const group = byKind.get(kind);
@@ -68,33 +69,36 @@ export function* groupingChanges(
   return groups;
 }
 
-/** Returns the key that equal changes share, and the change of the node if the event is part of a node's drain. */
-type Classifier = (event: RegistryEvent) => { readonly kind: string; readonly ofNode?: RegistryEvent };
+class Classifier {
+  readonly #rollouts = new Rollouts();
+  readonly #restarts = new RestartSteps();
+  /** The events that drain or undrain the own instance of a node, by their `drainKeyOf`. */
+  readonly #nodeDrains = new Map<string, RegistryEvent>();
+  /** The changes of one drain have the same time, so this iterator needs to run only that far ahead. */
+  readonly #ahead: Iterator<RegistryEvent, undefined>;
+  #next: RegistryEvent | undefined;
 
-/** The result must get each of the events once, latest first. */
-function* preparingClassifier(events: readonly RegistryEvent[]): Sliced<Classifier> {
-  const [rollouts, restarts] = [new Rollouts(), new RestartSteps()];
-  const nodeDrains = yield* findingNodeDrains(events);
+  /** @param events `classifying` must get each of them in turn */
+  constructor(events: LazyList<RegistryEvent>) {
+    this.#ahead = events[Symbol.iterator]();
+    this.#next = this.#ahead.next().value;
+  }
 
-  return (event) => {
-    const step = restarts.numberOf(event);
-    const ofNode = nodeDrains.size > 0 ? nodeDrains.get(drainKeyOf(event)) : undefined;
+  /** Returns the key that equal changes share, and the change of the node if the event is part of a node's drain. */
+  *classifying(event: RegistryEvent): Sliced<{ readonly kind: string; readonly ofNode?: RegistryEvent }> {
+    for (; this.#next?.atMs === event.atMs; this.#next = this.#ahead.next().value) {
+      if (slice.isOver()) yield;
+      const next = this.#next;
+      const key = next.type === 'updated' && isNodeInstance(next.instance.registration) ? drainKeyOf(next) : '';
+      if (key !== '') this.#nodeDrains.set(key, next);
+    }
+    const step = this.#restarts.numberOf(event);
+    const ofNode = this.#nodeDrains.size > 0 ? this.#nodeDrains.get(drainKeyOf(event)) : undefined;
     if (ofNode) return { kind: String(ofNode.revision), ofNode };
     return {
-      kind: `${kindOf(event)}${rollouts.numberOf(event)} ${step} ${environmentOf(event) ?? assumedEnvironment}`,
+      kind: `${kindOf(event)}${this.#rollouts.numberOf(event)} ${step} ${environmentOf(event) ?? assumedEnvironment}`,
     };
-  };
-}
-
-/** Finds the events that drain or undrain the own instance of a node, by their `drainKeyOf`. */
-function* findingNodeDrains(events: readonly RegistryEvent[]): Sliced<ReadonlyMap<string, RegistryEvent>> {
-  const found = new Map<string, RegistryEvent>();
-  for (const event of events) {
-    if (slice.isOver()) yield;
-    const key = event.type === 'updated' && isNodeInstance(event.instance.registration) ? drainKeyOf(event) : '';
-    if (key !== '') found.set(key, event);
   }
-  return found;
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { LazyList } from '../../shared/base/lazy-list.ts';
+import { type LazyList, mapped } from '../../shared/base/lazy-list.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../shared/model/history.ts';
 import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
@@ -116,7 +116,7 @@ export function* describingChanges(
   grouped: boolean,
   limit: number,
 ): Sliced<{ readonly changes: readonly PastChange[]; readonly taken: number }> {
-  const shown = Array.from(events, (event) => visibleSideOf(event, filter));
+  const shown = mapped(events, (event) => visibleSideOf(event, filter));
   const groups = yield* groupingChanges(shown, grouped, limit);
   const changes: PastChange[] = [];
   for (const group of groups) {

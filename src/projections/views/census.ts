@@ -91,7 +91,8 @@ export class Census {
 
   *#examiningNeeds(name: string, service: ListedService | undefined): Sliced<true | undefined> {
     const isLacking: Covers = (each = assumedEnvironment) => !isPreview(each) && !listedAmong(service, covering(each));
-    const mayLack = service && this.#catalog.dependents.countOf(name) > 0 && [...this.environments.keys()].some(isLacking);
+    const mayLack =
+      service && this.#catalog.dependents.countOf(name) > 0 && [...this.environments.keys()].some(isLacking);
     const isNeeded = !!mayLack && [...(yield* findingNeeds(this.#catalog, name, isLacking))].some(isLacking);
     setMembership(this.neededElsewhere, name, isNeeded);
     return isNeeded || undefined;

@@ -124,7 +124,7 @@ export function mattersFor({ calls }: Records, service: ListedService, isSettled
 }
 
 /** Returns whether an environment has alarms of its own, and is not production. */
-export function isBesideProduction(environment: Environment | undefined): boolean {
+function isBesideProduction(environment: Environment | undefined): boolean {
   return environment !== undefined && environment !== 'production' && !isPreview(environment);
 }
 
