@@ -54,6 +54,10 @@ export function entryOf(schema: z.ZodType): Value | undefined {
   return schema instanceof z.ZodRecord ? unwrap(schema.valueType) : undefined;
 }
 
+export function isWholeNumber(schema: z.ZodType): boolean {
+  return schema instanceof z.ZodNumber && (schema.format ?? '').includes('int');
+}
+
 /** Returns all named shapes of the API. Each comes after the shapes that it uses. */
 export function listShapes(): Shape[] {
   const found = new Map<string, Shape>();

@@ -13,32 +13,26 @@ import {
 } from '../../shared/grpc-messages/history-messages.ts';
 import {
   type ClaimResponse,
-  fromListLocksResponse,
   type RevokeLockResponse,
   toAwaitClaimRequest,
   toListLocksRequest,
 } from '../../shared/grpc-messages/locks.ts';
 import {
-  fromGetCatalogResponse,
   fromGetDependenciesResponse,
   fromGetOverviewResponse,
-  fromListServicesResponse,
+  fromPageResponse,
   fromQueryResponse,
   type GetServiceResponse,
   toListServicesRequest,
   toQueryRequest,
   toReadRequest,
 } from '../../shared/grpc-messages/query-messages.ts';
-import {
-  fromListSourcesResponse,
-  fromOpenSourceResponse,
-  toListSourcesRequest,
-} from '../../shared/grpc-messages/sources.ts';
+import { fromListSourcesResponse, toListSourcesRequest } from '../../shared/grpc-messages/sources.ts';
 import { toWatchRequest } from '../../shared/grpc-messages/watch-messages.ts';
 import { fromWhyResponse, toWhyRequest } from '../../shared/grpc-messages/why-messages.ts';
-import type { ClaimWait } from '../../shared/model/locks/lock-service.ts';
+import type { ClaimWait, LocksPage } from '../../shared/model/locks/lock-service.ts';
 import { checkFilters, checkOnlyFilters, maxLimit } from '../../shared/model/queries/query-parameters.ts';
-import type { ReadOptions, ReadResponse } from '../../shared/model/service.ts';
+import type { CatalogPage, InstancePage, ReadOptions, ReadResponse } from '../../shared/model/service.ts';
 import type { SourceChangeResult } from '../../shared/model/sources/source-service.ts';
 import { localDatacenter, nearestDatacenter } from '../../shared/replicated/datacenters.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
@@ -64,20 +58,13 @@ export function grpcMember(channel: Channel): RemoteMember {
   const call = channel.call.bind(channel);
 
   const member: RemoteMember = {
-    async register(input, options) {
-      const { warnings = [], ...result } = await call<RegistrationResult>(
-        'Register',
-        checkRegistration(input),
-        options,
-      );
-      return warnings.length > 0 ? { ...result, warnings } : result;
-    },
+    register: async (input, options) => call('Register', checkRegistration(input), options),
     heartbeat: async (target, options) => call('Heartbeat', target, options),
     heartbeats: async (instances, options) => call('Heartbeats', { instances }, options),
     deregister: async (target, options) => call('Deregister', target, options),
     async update(update, options) {
-      const { instance, warnings = [] } = await call<UpdateResponse>('Update', checkUpdate(update), options);
-      return { ...instance, ...(warnings.length > 0 && { warnings }) };
+      const { instance, ...remarks } = await call<UpdateResponse>('Update', checkUpdate(update), options);
+      return { ...instance, ...remarks };
     },
     async setMaintenance(input, options) {
       const { min_up, restart, ...update } = checkMaintenance(input);
@@ -102,11 +89,11 @@ export function grpcMember(channel: Channel): RemoteMember {
     },
     async list(query = {}, options = {}) {
       checkFilters(query);
-      return fromListServicesResponse(await call('ListServices', toListServicesRequest(query, options), options));
+      return fromPageResponse<InstancePage>(await call('ListServices', toListServicesRequest(query, options), options));
     },
     async catalog(query = {}, options = {}) {
       checkFilters(query);
-      return fromGetCatalogResponse(await call('GetCatalog', toListServicesRequest(query, options), options));
+      return fromPageResponse<CatalogPage>(await call('GetCatalog', toListServicesRequest(query, options), options));
     },
     async history(query = {}, options = {}) {
       checkFilters(query);
@@ -146,11 +133,11 @@ export function grpcMember(channel: Channel): RemoteMember {
       release: async (claim, options) => call('ReleaseClaim', claim, options),
       revoke: async (lock, options) => (await call<RevokeLockResponse>('RevokeLock', lock, options)).lock,
       list: async (query, options = {}) =>
-        fromListLocksResponse(await call('ListLocks', toListLocksRequest(query, options), options)),
+        fromPageResponse<LocksPage>(await call('ListLocks', toListLocksRequest(query, options), options)),
     },
 
     sources: {
-      open: async (request, options) => fromOpenSourceResponse(await call('OpenSource', request, options)),
+      open: async (request, options) => call('OpenSource', request, options),
       async change(input, options) {
         const { change, refused } = withoutAlteredPuts(input as SourceChange);
         const result = await call<SourceChangeResult>('ChangeSource', change, options);

@@ -27,7 +27,6 @@ import {
   parseRegistrationBody,
   parseUpdate,
 } from '../../shared/model/validation/instance-requests.ts';
-import { type Rights, rightsOf } from '../../shared/replicated/access/tokens.ts';
 import { parseNodeMaintenance } from '../../shared/replicated/drains/node-request.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { ExpectationResult } from '../../shared/replicated/expectation.ts';
@@ -190,31 +189,8 @@ export class GatewayCalls extends RegistryCalls {
   }
 
   /** Returns the identity that the members give to the token of the request. */
-  async whoAmI(options: ServedOptions): Promise<IdentityRecord> {
-    const {
-      kind,
-      name,
-      grants,
-      read_grants,
-      expires_at = null,
-      ...rights
-    } = await this.#callMembers<IdentityRecord>('WhoAmI', {}, options);
-    // Protobuf cannot tell an empty list from a missing one, but an empty `environments` would allow no environment.
-    const limitOf = ({ environments }: Pick<Rights, 'environments'>) =>
-      environments?.length ? environments : undefined;
-    const withLimit = <Grant extends Pick<Rights, 'environments'>>(grant: Grant) => ({
-      ...grant,
-      environments: limitOf(grant),
-    });
-    const read_services = rights.read_services?.length ? rights.read_services : undefined;
-    return {
-      kind,
-      name,
-      ...rightsOf({ ...withLimit(rights), read_services }),
-      ...(grants?.length ? { grants: grants.map(withLimit) } : {}),
-      ...(read_grants?.length ? { read_grants: read_grants.map(withLimit) } : {}),
-      expires_at,
-    };
+  whoAmI(options: ServedOptions): Promise<IdentityRecord> {
+    return this.#callMembers<IdentityRecord>('WhoAmI', {}, options);
   }
 
   /** A client resumes a watch with its next token. A gateway has only the token of the request, so it passes the refusal on. */

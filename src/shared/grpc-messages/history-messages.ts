@@ -9,6 +9,7 @@ import {
   type QueryRequest,
   type QueryResponse,
   toQueryRequest,
+  withoutReadFields,
 } from './query-messages.ts';
 import { type ChangeMessage, fromChange, toChange } from './watch-messages.ts';
 
@@ -24,24 +25,18 @@ export interface GetHistoryRequest extends QueryRequest {
   readonly limit?: number | undefined;
 }
 
-interface PastChangeMessage extends Omit<PastChange, 'type' | 'record' | 'service_instances' | 'actor'> {
-  readonly actor?: string | null | undefined;
-  readonly service_instances?: number | null | undefined;
+interface PastChangeMessage extends Omit<PastChange, 'type' | 'record'> {
   readonly change: ChangeMessage;
 }
 
-export interface GetHistoryResponse extends QueryResponse {
+export interface GetHistoryResponse
+  extends QueryResponse,
+    Omit<HistoryPage, 'changes' | 'begins_after' | 'next' | 'interval_seconds'> {
   readonly changes: readonly PastChangeMessage[];
-  readonly cluster_events: readonly ClusterEvent[];
-  readonly total: number;
-  readonly failures: number;
   readonly begins_after_revision: number;
-  readonly begins_at: string;
-  readonly next_before_revision?: number | null | undefined;
-  readonly intervals: readonly ChangesInInterval[];
+  readonly next_before_revision: number | null;
   /** The length of each of the `intervals`, in seconds. */
   readonly interval: number;
-  readonly searched_back_to: string;
 }
 
 export interface SearchRequest extends SearchQuery, Pick<QueryRequest, 'consistency'> {}
@@ -85,35 +80,19 @@ export function fromGetHistoryResponse(
   response: GetHistoryResponse,
   query: HistoryQuery = {},
 ): ReadResponse<HistoryPage> {
-  const { changes, total, failures, begins_after_revision, begins_at, intervals, interval, searched_back_to } =
-    response;
+  const { changes, begins_after_revision, next_before_revision, interval, ...facts } = withoutReadFields(response);
   return fromQueryResponse(response, {
     changes: changes.map(fromPastChange),
-    ...(query.cluster_events && { cluster_events: response.cluster_events }),
-    total,
-    failures,
+    ...(query.cluster_events && { cluster_events: [] }),
+    ...facts,
     begins_after: begins_after_revision,
-    begins_at,
-    next: response.next_before_revision ?? null,
-    searched_back_to,
-    intervals,
+    next: next_before_revision,
     interval_seconds: interval,
   });
 }
 
-function fromPastChange(message: PastChangeMessage): PastChange {
-  const { change, before, revision, at, actor = null, service_instances = null, ...earliest } = message;
-  const earlier = before ? only(change.changed, before) : null;
-  return {
-    type: change.type,
-    revision,
-    at,
-    actor,
-    record: fromChange(change),
-    before: earlier,
-    service_instances,
-    ...earliest,
-  };
+function fromPastChange({ change, before, ...facts }: PastChangeMessage): PastChange {
+  return { type: change.type, ...facts, record: fromChange(change), before: before && only(change.changed, before) };
 }
 
 /** Keeps only the named fields, because a decoded message also has default values for fields that were not set. */

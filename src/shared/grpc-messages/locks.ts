@@ -7,7 +7,7 @@
 import type { ClaimWait, LocksPage } from '../model/locks/lock-service.ts';
 import type { ReadOptions, ReadResponse } from '../model/service.ts';
 import type { ClaimRecord, LockRecord, LocksQuery } from '../replicated/locks/locks.ts';
-import { fromQueryResponse, type QueryResponse, toQueryResponse } from './query-messages.ts';
+import { type PageResponse, toQueryResponse } from './query-messages.ts';
 
 export const locksServiceName = 'manifest.v1.Locks';
 
@@ -29,11 +29,6 @@ export interface ListLocksRequest extends LocksQuery {
   readonly consistency?: string | undefined;
 }
 
-export interface ListLocksResponse extends QueryResponse, Omit<LocksPage, 'next'> {
-  /** The cursor for the next page. It is empty on the last page. */
-  readonly next_cursor: string | null;
-}
-
 export function toAwaitClaimRequest({ wait_seconds: wait, ...claim }: ClaimWait): AwaitClaimRequest {
   return { ...claim, wait };
 }
@@ -46,12 +41,7 @@ export function toListLocksRequest(query: LocksQuery, { consistency }: ReadOptio
   return { ...query, consistency };
 }
 
-export function toListLocksResponse(result: ReadResponse<LocksPage>): ListLocksResponse {
-  const { locks, total, next: next_cursor } = result.value;
-  return { locks, total, next_cursor, ...toQueryResponse(result) };
-}
-
-export function fromListLocksResponse(response: ListLocksResponse): ReadResponse<LocksPage> {
-  const { locks, total, next_cursor } = response;
-  return fromQueryResponse(response, { locks, total, next: next_cursor || null });
+export function toListLocksResponse(result: ReadResponse<LocksPage>): PageResponse<LocksPage> {
+  const { next: next_cursor, ...page } = result.value;
+  return { ...page, next_cursor, ...toQueryResponse(result) };
 }

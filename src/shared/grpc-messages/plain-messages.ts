@@ -1,10 +1,12 @@
 import protobuf from 'protobufjs';
 import { memoize } from '../base/memoize.ts';
 import { type FieldName, fields as instanceFields } from '../replicated/stored/fields.ts';
+import { nullWhenEmpty, omittedWhenEmpty } from './empty-fields.ts';
 
 /**
  * Encodes and decodes messages as plain objects in the registry's own form: a Timestamp is a string (RFC 3339), a Duration a
- * number of seconds, a Struct a JSON object, `INSTANCE_STATUS_UP` is `up`, and a field that is not set is absent.
+ * number of seconds, a Struct a JSON object, `INSTANCE_STATUS_UP` is `up`, and a field that is not set is absent, or
+ * `null` where REST has `null`.
  */
 export interface PlainCodec<T> {
   serialize(message: T): Buffer;
@@ -101,49 +103,34 @@ function typeConverter(type: protobuf.Type): Converter {
   };
 }
 
-/** Returns the converter for a field. Its `absent` is the plain value to use if a message does not have the field. */
-function fieldConverter(field: protobuf.Field): Converter & { readonly name: string; readonly absent: unknown } {
+interface FieldConverter extends Converter {
+  readonly name: string;
+  /** The plain value to use if a message does not have the field. */
+  readonly absent: unknown;
+}
+
+function fieldConverter(field: protobuf.Field): FieldConverter {
   const { name, type, resolvedType, repeated, map, hasPresence, typeDefault } = field.resolve();
   const { toMessage, toPlain } = resolvedType ? converterOf(resolvedType) : type === 'int64' ? long : unchanged;
+  const path = `${field.parent?.name}.${name}`;
   if (repeated || map) {
     const convert = (one: Converter['toPlain']) =>
       repeated && (resolvedType || type === 'int64') ? (list: unknown) => (list as readonly unknown[]).map(one) : one;
     const all = { name, toMessage: convert(toMessage), toPlain: convert(toPlain) };
-    if (!isOmittedWhenEmpty(field)) return { ...all, absent: repeated ? [] : {} };
+    if (!omittedWhenEmpty.has(path) && !isOptionalInRequest(field)) return { ...all, absent: repeated ? [] : {} };
     const unlessEmpty = (items: unknown) => (Object.keys(items as object).length > 0 ? all.toPlain(items) : undefined);
     return { ...all, toPlain: unlessEmpty, absent: undefined };
   }
-  const isOptional = hasPresence || resolvedType !== null;
-  const empty = () => (type === 'bytes' ? new Uint8Array() : numberOf(typeDefault));
-  return { name, toMessage, toPlain, absent: isOptional ? undefined : empty() };
+  const absent = nullWhenEmpty.has(path) ? null : undefined;
+  if (hasPresence || resolvedType) return { name, toMessage, toPlain, absent };
+  if (absent === null || omittedWhenEmpty.has(path)) {
+    return { name, toMessage, toPlain: (value) => toPlain(value) || absent, absent };
+  }
+  return { name, toMessage, toPlain, absent: type === 'bytes' ? new Uint8Array() : numberOf(typeDefault) };
 }
 
-const optionalLists = [
-  'node_problems',
-  'drained_nodes',
-  'minimum_notes',
-  'drained',
-  'drained_instances',
-  'silences',
-  'silent_nodes',
-  'service_notes',
-  'vacancies',
-  'vanished_services',
-  'cause_path',
-  'steady',
-  'previews',
-  'outside_previews',
-];
-
-/** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
-function isOmittedWhenEmpty({ name, parent, type }: protobuf.Field): boolean {
-  if (['Verdict', 'ServiceFact', 'RecordedChange'].includes(parent?.name ?? '')) return true;
-  if (
-    ['ServiceFact', 'TextPart', 'RecordedChange', 'Statement', 'EnvironmentState'].includes(type) ||
-    optionalLists.includes(name)
-  )
-    return true;
-  const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
+function isOptionalInRequest({ name, parent }: protobuf.Field): boolean {
+  const isOfInstance = ['RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }
 

@@ -1,13 +1,6 @@
 import type { DependencyGraph } from '../model/dependencies.ts';
-import type { FailedRegion, Overview, Problem } from '../model/overview.ts';
-import type {
-  CatalogPage,
-  InstancePage,
-  ListQuery,
-  ReadOptions,
-  ReadResponse,
-  ServiceSummary,
-} from '../model/service.ts';
+import type { Overview } from '../model/overview.ts';
+import type { ListQuery, ReadOptions, ReadResponse } from '../model/service.ts';
 import type { InstanceFilter } from '../replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../replicated/records.ts';
 
@@ -61,21 +54,11 @@ export interface GetServiceResponse extends QueryResponse {
   readonly instances: readonly InstanceRecord[];
 }
 
-export interface ListServicesResponse extends GetServiceResponse {
-  readonly total: number;
-  /** The cursor for the next page. It is empty on the last page. */
-  readonly next_cursor: string | null;
-}
-
-/** The gRPC form of `ServiceSummary`, in which `changed_at` is absent instead of `null`. */
-type SummaryMessage = Omit<ServiceSummary, 'changed_at'> & Partial<Pick<ServiceSummary, 'changed_at'>>;
-
-export interface GetCatalogResponse extends QueryResponse {
-  readonly services: readonly SummaryMessage[];
-  readonly total: number;
-  /** The cursor for the next page. It is empty on the last page. */
-  readonly next_cursor: string | null;
-}
+export type PageResponse<Page> = QueryResponse &
+  Omit<Page, 'next'> & {
+    /** The cursor for the next page. It is `null` on the last page. */
+    readonly next_cursor: string | null;
+  };
 
 interface ServiceNames {
   readonly names: readonly string[];
@@ -87,18 +70,6 @@ export interface GetDependenciesResponse
   readonly edges: readonly { readonly source: string; readonly target: string }[];
   readonly cycles: readonly ServiceNames[];
   readonly startup_order: readonly ServiceNames[];
-}
-
-/** The gRPC form of `Problem`, in which a field is absent instead of `null`. */
-type ProblemMessage = Omit<Problem, 'last_seen' | 'removal_at' | 'since'> &
-  Partial<Pick<Problem, 'last_seen' | 'removal_at' | 'since'>>;
-
-export interface GetOverviewResponse
-  extends QueryResponse,
-    Omit<Overview, 'failed_regions' | 'problems' | 'failures_known_since'> {
-  readonly failures_known_since?: string | null;
-  readonly failed_regions: readonly (Omit<FailedRegion, 'since'> & Partial<FailedRegion>)[];
-  readonly problems: readonly ProblemMessage[];
 }
 
 export function toFilter({
@@ -145,40 +116,34 @@ export function fromQueryResponse<T>(response: QueryResponse, value: T): ReadRes
   return copy_age === undefined ? read : { ...read, copy_age: Math.round(copy_age * 1_000) / 1_000 };
 }
 
-export function fromListServicesResponse(response: ListServicesResponse): ReadResponse<InstancePage> {
-  const { instances, total, next_cursor } = response;
-  return fromQueryResponse(response, { instances, total, next: next_cursor || null });
+/** Returns the fields of a response without those that every read has. */
+export function withoutReadFields<Response extends QueryResponse>(
+  response: Response,
+): Omit<Response, keyof QueryResponse> {
+  const { revision, leader, staleness, copy_age, filtered, visibility, ...fields } = response;
+  return fields;
 }
 
-export function fromGetCatalogResponse(response: GetCatalogResponse): ReadResponse<CatalogPage> {
-  const { total, next_cursor } = response;
-  const services = response.services.map(({ changed_at = null, ...service }) => ({ ...service, changed_at }));
-  return fromQueryResponse(response, { services, total, next: next_cursor || null });
+/** Converts a page of the instances, of the catalog or of the locks. */
+export function fromPageResponse<Page extends { readonly next: string | null }>(
+  response: PageResponse<Page>,
+): ReadResponse<Page> {
+  const { next_cursor: next, ...page } = withoutReadFields<PageResponse<unknown>>(response);
+  return fromQueryResponse(response, { ...page, next } as Page);
 }
 
 export function fromGetDependenciesResponse(response: GetDependenciesResponse): ReadResponse<DependencyGraph> {
-  const { services, edges, missing, cycles, startup_order, previews, outside_previews } = response;
+  const { edges, cycles, startup_order } = response;
   return fromQueryResponse(response, {
-    services,
+    ...withoutReadFields(response),
     edges: edges.map(({ source: from, target: to }) => ({ from, to })),
-    missing,
-    ...(previews && { previews }),
-    ...(outside_previews && { outside_previews }),
     cycles: cycles.map(({ names }) => names),
     startup_order: startup_order.map(({ names }) => names),
   });
 }
 
-export function fromGetOverviewResponse(response: GetOverviewResponse): ReadResponse<Overview> {
-  const { revision: _, leader: __, staleness: ___, failed_regions, problems, ...totals } = response;
-  return fromQueryResponse(response, {
-    ...totals,
-    failures_known_since: totals.failures_known_since ?? null,
-    failed_regions: failed_regions.map(({ since = null, ...failed }) => ({ ...failed, since })),
-    problems: problems.map(({ last_seen = null, removal_at = null, since = null, ...problem }) => {
-      return { ...problem, last_seen, removal_at, since };
-    }),
-  });
+export function fromGetOverviewResponse(response: QueryResponse & Overview): ReadResponse<Overview> {
+  return fromQueryResponse(response, withoutReadFields(response));
 }
 
 /** Converts one element of any list in a `DependencyGraph` to its gRPC message. */

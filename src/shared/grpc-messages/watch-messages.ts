@@ -109,6 +109,5 @@ export function fromWatchResponse({
   if (cluster) return { type: 'cluster', revision, event: cluster };
   const type = (['synced', 'progress'] as const).find((name) => others[name]);
   if (!type) return null;
-  const { copy_ages, visibility } = others[type] ?? {};
-  return { type, revision, ...(copy_ages?.length && { copy_ages }), ...(visibility && { visibility }) };
+  return { type, revision, ...others[type] };
 }

@@ -18,11 +18,5 @@ export function toWhyRequest({ service: name, at, environment }: WhyQuery, { con
 }
 
 export function fromWhyResponse(response: WhyResponse): ReadResponse<Explanation> {
-  // Protobuf cannot tell an absent list from an empty list, and REST omits `leaders` for a service without candidates.
-  const { leaders, likely_causes, ...explanation } = response.explanation;
-  return fromQueryResponse(response, {
-    ...explanation,
-    ...(leaders?.length ? { leaders } : {}),
-    ...(likely_causes?.length ? { likely_causes } : {}),
-  });
+  return fromQueryResponse(response, response.explanation);
 }

@@ -5,7 +5,8 @@ import { borrowBuffer } from '../../../shared/base/runtime/response-buffers.ts';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { messageOf } from '../../../shared/grpc-messages/protocol.ts';
-import type { ListServicesResponse } from '../../../shared/grpc-messages/query-messages.ts';
+import type { PageResponse } from '../../../shared/grpc-messages/query-messages.ts';
+import type { InstancePage } from '../../../shared/model/service.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { copySetFields, isPlainRecord, optionalShownFields } from '../../../shared/replicated/stored/fields.ts';
 import { EncodingCache, Slabs } from '../cached-bytes.ts';
@@ -49,7 +50,7 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
   return Buffer.concat(parts);
 }
 
-type PageFacts = Partial<Omit<ListServicesResponse, 'instances'>>;
+type PageFacts = Partial<Omit<PageResponse<InstancePage>, 'instances'>>;
 
 function areSameFacts(one: PageFacts, other: PageFacts): boolean {
   return (
