@@ -28,13 +28,13 @@ beforeAll(async () => {
   findings = JSON.parse(await runPython(['test/fields/round_trip.py', input], environment));
 });
 
-test('the types have every field (clients/python/src/chora_manifest_client/records.py)', () => {
+test('the types have every field (run "npm run docs")', () => {
   const { ServiceRecord, Check } = findings.names;
   expect(ServiceRecord).toEqual(shownFields.toSorted());
   expect(Check).toEqual(Object.keys(checkSample).sort());
 });
 
-test('the clients take every field (clients/python/src/chora_manifest_client/records.py)', () => {
+test('the clients take every field (clients/python/src/chora_manifest_client/request_types.py)', () => {
   const { id: _id, ...named } = sample;
   for (const [method, parameters] of Object.entries(findings.names).filter(([name]) => name.includes('.'))) {
     const fields = Object.keys(method.includes('.update') ? updateSample : named);

@@ -7,7 +7,7 @@ import sys
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
-from chora_manifest_client import ManifestClient, records
+from chora_manifest_client import Check, ManifestClient, ServiceRecord
 from chora_manifest_client.testing import TestRegistry
 
 given = json.loads(sys.argv[1])
@@ -78,7 +78,7 @@ def steps_for(url, body):
     return results
 
 
-names = {kind.__name__: sorted(kind.__annotations__) for kind in (records.ServiceRecord, records.Check)}
+names = {kind.__name__: sorted(kind.__annotations__) for kind in (ServiceRecord, Check)}
 for method in ("register", "registered", "update", "register_async", "registered_async", "update_async"):
     names[f"ManifestClient.{method}"] = list(inspect.signature(getattr(ManifestClient, method)).parameters)
 

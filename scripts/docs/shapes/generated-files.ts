@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { generateEmptyFields } from './empty-fields.ts';
+import { generatePythonTypes } from './python-types.ts';
 import { generatedNote, projectDirectory } from './source-text.ts';
 import { generateTypeScriptTypes } from './typescript-types.ts';
 
@@ -13,7 +14,7 @@ export interface StaleFile {
 
 /** Compares the files that are generated from the API's schemas with those on disk. */
 export function findStaleFiles(): StaleFile[] {
-  const files = [...generateTypeScriptTypes(), generateEmptyFields()];
+  const files = [...generateTypeScriptTypes(), ...generatePythonTypes(), generateEmptyFields()];
   const paths = files.map(({ path }) => path);
   const neighbours = [...new Set(paths.map(dirname))].flatMap(listFiles);
   const orphans = neighbours.filter((path) => !paths.includes(path) && read(path)?.includes(generatedNote));

@@ -6,9 +6,8 @@
 
 from ._version import __version__
 from .cached_registry import CachedRegistry
-from .causes import ClusterEvent, Expectation, Explanation, Fact, Leadership, RecordedChange, Statement
 from .client import ManifestClient
-from .drain_records import NodeMaintenance, RestartRun, Shortfall, UncountedInstance
+from .drain_records import RestartRun, Shortfall, UncountedInstance
 from .errors import (
     DependenciesNotReadyError,
     DependencyNotFoundError,
@@ -31,35 +30,44 @@ from .heartbeats import HeartbeatManager
 from .heartbeats_async import AsyncHeartbeatManager
 from .literals import CheckType, Consistency, Status, StrictCheck, status_of
 from .locks.lock import AsyncLock, Lock
-from .locks.lock_records import LockHolder, LockRecord
 from .locks.term import AsyncTerm, Term
 from .lookups import Lookup
 from .records import (
     ChangesInInterval,
-    Check,
     CheckRecord,
+    ClusterEvent,
     DependencyGraph,
     EnvironmentState,
+    Expectation,
+    Explanation,
+    Fact,
     FailedRegion,
     FigureHistory,
     FigureValues,
     Finding,
     HealthReport,
     HistoryPage,
+    Leadership,
+    LockHolder,
+    LockRecord,
     Maintenance,
+    NodeMaintenance,
     Overview,
     PastChange,
     Problem,
+    RecordedChange,
     RelatedService,
     SearchHit,
     ServiceDependencies,
     ServiceDependents,
     ServiceRecord,
     ServiceSummary,
+    Statement,
     WatchedRecord,
     WatcherRecord,
 )
 from .registered import AsyncRegisteredInstance, RegisteredInstance
+from .request_types import Check
 from .serve.definition import ServeOptions
 from .waiting import WaitProgress
 from .watch import Watch

@@ -25,24 +25,25 @@ from typing import (
 from . import arguments
 from .ca_file import FilePath
 from .call_threads import CallThreads
-from .causes import Expectation, Explanation
-from .drain_records import NodeMaintenance, RestartRun
+from .drain_records import RestartRun
 from .environment import Environment
 from .filters import ChoiceFilters, Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
 from .heartbeats_async import AsyncHeartbeatManager
 from .locks.lock import AsyncLock, OnLost
-from .locks.lock_records import LockRecord
 from .locks.term import AsyncLead
 from .lookups import Lookup
 from .optional_fields import check_keywords, lists_optional_fields
 from .records import (
     DependencyGraph,
+    Expectation,
+    Explanation,
     FigureHistory,
     HealthReport,
     HistoryPage,
+    LockRecord,
     Maintenance,
-    OptionalFields,
+    NodeMaintenance,
     Overview,
     SearchHit,
     ServiceDependencies,
@@ -53,6 +54,7 @@ from .records import (
 )
 from .registered import AsyncRegisteredInstance
 from .registry_calls import AuthToken
+from .request_types import OptionalFields
 from .serve.definition import Definition, ServeOptions
 from .serve.port_block import port_block
 from .serve.server_run import ServerRun

@@ -5,11 +5,10 @@ from __future__ import annotations
 from typing import Any, Dict, Optional, cast
 
 from . import arguments
-from .causes import Expectation
-from .drain_records import NodeMaintenance, RestartRun
+from .drain_records import RestartRun
 from .member import Request
 from .own_environment import OwnEnvironment
-from .records import Maintenance
+from .records import Expectation, Maintenance, NodeMaintenance
 from .registry_calls import RegistryCalls
 
 

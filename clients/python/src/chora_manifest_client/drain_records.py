@@ -1,24 +1,10 @@
-"""Types of the results and refusals of drains. They are plain dictionaries at run time."""
+"""Types of the runs and refusals of drains. They are plain dictionaries at run time."""
 
 from __future__ import annotations
 
 from typing import Dict, List
 
 from .typed_dict import TypedDict
-
-
-class InstanceKey(TypedDict):
-    name: str
-    id: str
-
-
-class NodeMaintenance(TypedDict):
-    """The result of the drain of a node. ``instances`` includes the instance that stands for the node itself."""
-
-    node: str
-    draining: bool
-    instances: List[InstanceKey]
-    revision: int
 
 
 class _OptionalOfUncountedInstance(TypedDict, total=False):

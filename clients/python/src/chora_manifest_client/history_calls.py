@@ -6,10 +6,9 @@ import sys
 from typing import TYPE_CHECKING, Iterable, Optional, Union, cast
 
 from . import arguments
-from .causes import Explanation
 from .filters import Filters, filter_query, matches_nothing, query_of
 from .member import Request
-from .records import HistoryPage
+from .records import Explanation, HistoryPage
 from .registry_calls import RegistryCalls
 
 # Frameworks read the types of functions at run time.

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from typing import Literal, cast
 
-from .records import CheckSettings, ServiceRecord
+from .records import ServiceRecord
+from .request_types import CheckSettings
 
 #: Only the record in an event can be ``down``.
 Status = Literal["up", "unhealthy", "unknown", "down"]

@@ -6,7 +6,7 @@ import inspect
 from typing import Any, Callable, Dict, Mapping, TypeVar, get_type_hints
 
 from . import arguments
-from .records import OptionalFields
+from .request_types import OptionalFields
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 

@@ -6,10 +6,9 @@ import json
 from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple, cast
 
-from .causes import ClusterEvent
 from .errors import ManifestError, error_in
 from .event_stream import SentEvent
-from .records import WatchedRecord
+from .records import ClusterEvent, WatchedRecord
 from .status_groups import parts_in
 
 #: Changes of an instance. Each has a revision of its own, the same on every member.

@@ -54,6 +54,7 @@ export interface HealthReport {
   readonly storage_healthy: boolean;
   /** The member that sent this response. */
   readonly node: string;
+  /** null while the member knows no leader. */
   readonly leader: string | null;
   readonly term: number;
 }

@@ -9,9 +9,9 @@ from .. import arguments
 from ..filters import query_of
 from ..member import Request, not_a_registry
 from ..own_environment import OwnEnvironment
+from ..records import LockRecord
 from ..registry_calls import RegistryCalls
 from .lock import Lock, OnLost
-from .lock_records import LockRecord
 
 #: The largest page that the registry returns.
 _PAGE_SIZE = 1_000

@@ -19,7 +19,8 @@ from .. import clock
 from .._version import __version__
 from ..choosing import refusal_of, unset_caller_for, used_records
 from ..reach import reached_records
-from ..records import FigureValues, OptionalFields, ServiceRecord
+from ..records import FigureValues, ServiceRecord
+from ..request_types import OptionalFields
 from .http_calls import Call, Query, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .lock_rest import LockApi
 from .overview import failed_regions, problems_of

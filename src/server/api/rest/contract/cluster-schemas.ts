@@ -35,7 +35,7 @@ const healthReport = shape('HealthReport', 'Health of a member. The services_ fi
   storage_backend: z.string(),
   storage_healthy: z.boolean(),
   node: z.string().describe('The member that sent this response.'),
-  leader: z.string().nullable(),
+  leader: z.string().nullable().describe('null while the member knows no leader.'),
   term: count,
 });
 
