@@ -38,6 +38,13 @@ const readable = `type Readable<T> = T extends string
   : T extends object ? { [K in keyof T]-?: [Readable<T[K]>] }
   : T;`;
 
+/** The changelog announces that a program which builds a problem must give it a verdict. */
+const problem = `(Released.Problem & { verdict: NonNullable<Released.Problem['verdict']> })`;
+const constructed: Readonly<Record<string, string>> = {
+  Problem: problem,
+  Overview: `Omit<Released.Overview, 'problems'> & { problems: ${problem}[] }`,
+};
+
 test('a TypeScript program of the latest release compiles', async () => {
   const exports = readFileSync(join(released, 'src/client/exports.ts'), 'utf8');
   const statements = [...exports.matchAll(/^export (type )?\{([^}]+)\} from '(.+)'/gm)];
@@ -53,7 +60,7 @@ test('a TypeScript program of the latest release compiles', async () => {
   const current = join(projectDirectory, 'src/client/exports.ts');
   const uses = records.flatMap((name) => [
     `(value: Readable<Current.${name}>): Readable<Released.${name}> => value;`,
-    `(value: Released.${name}): Current.${name} => value;`,
+    `(value: ${constructed[name] ?? `Released.${name}`}): Current.${name} => value;`,
   ]);
   const program = [
     `export type { ErrorCode, ${names.join(', ')} } from '${current}';`,
@@ -63,7 +70,11 @@ test('a TypeScript program of the latest release compiles', async () => {
     ...uses,
   ];
   writeFileSync(join(released, 'program.ts'), program.join('\n'));
-  const settings = { extends: './tsconfig.json', compilerOptions: { rootDir: '/' }, include: ['program.ts'] };
+  const settings = {
+    extends: './tsconfig.json',
+    compilerOptions: { rewriteRelativeImportExtensions: false },
+    include: ['program.ts'],
+  };
   writeFileSync(join(released, 'program.json'), JSON.stringify(settings));
   const tsc = join(projectDirectory, 'node_modules/typescript/bin/tsc');
   expect(await findErrors(process.execPath, [tsc, '-p', 'program.json', '--noEmit'], released)).toBe('');

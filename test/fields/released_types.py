@@ -5,7 +5,7 @@ all its fields and once with only the required ones.
 """
 
 import re
-from typing import Any, Iterator, Union, get_args, get_origin, get_type_hints
+from typing import Any, Iterator, Literal, Union, get_args, get_origin, get_type_hints
 
 import chora_manifest_client as client
 
@@ -44,6 +44,9 @@ def read(expression: str, kind: Any) -> Iterator[str]:
             yield f"Takes[{kind.__name__}]().take({expression})"
         for name, each in get_type_hints(kind).items():
             yield from read(f"{expression}[{name!r}]", each)
+    elif get_origin(kind) is Literal:
+        # A later release can add values.
+        yield f"Takes[str]().take({expression})"
     elif not has_record(kind):
         yield f"Takes[{spell(kind)}]().take({expression})"
     elif get_origin(kind) is Union:
