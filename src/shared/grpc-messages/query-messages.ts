@@ -56,7 +56,7 @@ export interface GetServiceResponse extends QueryResponse {
 
 export type PageResponse<Page> = QueryResponse &
   Omit<Page, 'next'> & {
-    /** The cursor for the next page. It is `null` on the last page. */
+    /** The cursor for the next page. It is empty or `null` on the last page. */
     readonly next_cursor: string | null;
   };
 
@@ -128,8 +128,8 @@ export function withoutReadFields<Response extends QueryResponse>(
 export function fromPageResponse<Page extends { readonly next: string | null }>(
   response: PageResponse<Page>,
 ): ReadResponse<Page> {
-  const { next_cursor: next, ...page } = withoutReadFields<PageResponse<unknown>>(response);
-  return fromQueryResponse(response, { ...page, next } as Page);
+  const { next_cursor, ...page } = withoutReadFields<PageResponse<unknown>>(response);
+  return fromQueryResponse(response, { ...page, next: next_cursor || null } as Page);
 }
 
 export function fromGetDependenciesResponse(response: GetDependenciesResponse): ReadResponse<DependencyGraph> {
