@@ -545,7 +545,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'The fast path takes the last of two lengths',
     file: 'src/server/api/http/fast-path/recognize.ts',
-    search: ' || headers[known.name] !== undefined',
+    search: ' || headers[name] !== undefined',
     replacement: '',
     caughtBy: [{ test: 'test/server/api/http/fast-path.gate.test.ts', named: 'the fast path leaves to Fastify' }],
   },

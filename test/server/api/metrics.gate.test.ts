@@ -76,6 +76,7 @@ describe('the metrics', () => {
       manifest_xds_encodings_total: 'counter',
       manifest_dns_queries_total: 'counter',
       manifest_http_requests_total: 'counter',
+      manifest_http_fast_path_handovers_total: 'counter',
       manifest_http_request_duration_seconds: 'histogram',
       manifest_grpc_requests_total: 'counter',
       manifest_heartbeat_success_rate: 'gauge',

@@ -27,6 +27,7 @@ import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
 import { defaultAddressOf } from './default-address.ts';
+import { onFastPath } from './fast-path.ts';
 import { type ConsulSelection, type Form, forms } from './forms.ts';
 import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
 import { reachingInstancesOfProxy } from './instances-of-proxy.ts';
@@ -87,19 +88,14 @@ export const shortPaths: readonly string[] = [
 
 const methods = ['GET', 'PUT', 'POST', 'DELETE'] as const;
 
-/** The fast path serves a read only if it has no other query parameters than these. */
-const readParameters = ['index', 'wait', 'passing', 'tag', 'stale', 'consistent', 'cached', 'near', 'dc', 'filter'];
-
 function route(
   method: EndpointSpec['method'],
   path: string,
   operation: Operation,
   handle: ServedRoute['handle'],
 ): ServedRoute {
-  const query = operation === operations.listing ? readParameters : [];
-  // Only the route with `{name}` uses the fast path. Its twin with a wildcard serves the rare names that contain a slash.
-  const frequent = path.endsWith('{name}') ? { isFrequent: true as const } : {};
-  return { endpoint: { method, path, prefixes: ['/v1'], operation, query, ...frequent }, prepare, sendError, handle };
+  const query = operation === operations.listing ? ['index'] : [];
+  return { endpoint: { method, path, prefixes: ['/v1'], operation, query }, prepare, sendError, handle };
 }
 
 /** Consul's API for discovery (docs/consul.md). @param options is absent in a gateway, which refuses all these paths */
@@ -109,6 +105,7 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
     ? groups
         .flatMap((routesOf) => routesOf(options))
         .map((each) => reachingInstancesOfProxy(guarded(each, options), options))
+        .map(onFastPath)
         .flatMap(withEmptyRest)
     : [];
   const message = options

@@ -31,8 +31,10 @@ export interface RestReply {
 export interface ServedRoute {
   readonly endpoint: EndpointSpec;
   readonly bodyBytes?: number;
-  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. The fast path leaves such a body to Fastify. */
+  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. */
   readonly hasRawBody?: boolean;
+  /** If true, a body may have any content type. `prepare` must arrange that for Fastify. */
+  readonly ignoresContentType?: boolean;
   /** If true, no page of another website may call the route, not even to read. */
   readonly refusesWebPages?: boolean;
   /** The headers that every response of the route has, including its errors. */
@@ -84,11 +86,12 @@ export class RouteTable {
    * The paths, indexed by their number of segments. As in Fastify, a fixed segment takes precedence over a parameter.
    */
   readonly #paths: RoutePath[][] = [];
-  readonly #frequentWildcards: readonly RoutePath[];
+  /** The paths that end with `*`, the longest first. */
+  readonly #wildcards: readonly RoutePath[];
 
   constructor(routes: readonly ServedRoute[]) {
     const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
-    this.#frequentWildcards = paths.filter(({ route, path }) => route.endpoint.isFrequent && path.endsWith('/*'));
+    this.#wildcards = paths.filter(({ path }) => path.endsWith('/*')).sort((a, b) => b.path.length - a.path.length);
     const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
     for (const each of paths.sort((a, b) => Number(orderOf(a)) - Number(orderOf(b)))) {
       this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
@@ -101,11 +104,13 @@ export class RouteTable {
     );
   }
 
-  /** Finds a frequent route whose path ends with `*`. No other route may have a path below such a route. */
+  /** Finds the route for a path that `find` does not know, if a route whose path ends with `*` covers it. */
   findByPrefix(method: string, path: string): RoutePath | undefined {
-    return this.#frequentWildcards.find(
+    const wildcard = this.#wildcards.find(
       (each) => each.route.endpoint.method === method && path.startsWith(each.path.slice(0, -1)),
     );
+    // As in Fastify, a slash at the end does not count.
+    return (wildcard && path.endsWith('/') && this.find(method, path.slice(0, -1).split('/'))) || wildcard;
   }
 
   /**

@@ -21,6 +21,8 @@ export interface ApiMetrics {
   heartbeatsServed(succeeded: number, failed: number): void;
   /** Counts a request that was rejected because its caller lacks a valid token or a right. */
   rejected(error: 'unauthorized' | 'forbidden'): void;
+  /** Counts a REST connection that has left the fast path. */
+  handedOver(): void;
   readonly xds: XdsMetrics;
   readonly contentType: string;
   /**

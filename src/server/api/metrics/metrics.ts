@@ -73,6 +73,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     'Requests without a valid token, or without the right that they need',
     { error: ['unauthorized', 'forbidden'] },
   );
+  readonly #handovers = this.#counter(
+    'manifest_http_fast_path_handovers_total',
+    'Connections that have left the fast path, after a request such as a long poll; their requests cost more CPU time',
+  );
   readonly #elections = this.#counter('manifest_elections_total', 'Elections that this member began');
   readonly #leaderChanges = this.#counter('manifest_leader_changes_total', 'Changes of leader that this member saw');
   readonly #snapshots = this.#histogram(
@@ -220,6 +224,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
 
   rejected(error: 'unauthorized' | 'forbidden'): void {
     this.#rejections.inc({ error });
+  }
+
+  handedOver(): void {
+    this.#handovers.inc();
   }
 
   writeCompleted(durationMs: number, entries: number, sizeBytes: number): void {

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { get, type IncomingMessage } from 'node:http';
+import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { CompatOptions } from '../../../../src/server/api/api-options.ts';
@@ -9,40 +9,83 @@ import { RouteTable } from '../../../../src/server/api/http/route.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 
 const table = new RouteTable(consulRoutes({ datacenter: 'dc1' } as CompatOptions));
+const service = JSON.stringify({ Name: 'db', ID: 'a/b', Address: '10.0.0.1', Check: { TTL: '10m' } });
 let registry: TestRegistry;
 
 beforeAll(async () => {
   registry = await startTestRegistry();
   for (const key of ['app/a', 'app/b/']) await fetch(`${registry.url}/v1/kv/${key}`, { method: 'PUT', body: key });
+  await fetch(`${registry.url}/v1/agent/service/register`, { method: 'PUT', body: service });
 });
 
 afterAll(() => registry.close());
 
-async function read(path: string, headers: Record<string, string>) {
-  const { hostname, port } = new URL(registry.url);
+type Headers = Readonly<Record<string, string>>;
+
+async function send(line: string, headers: Headers, body: string) {
+  const [method, path] = line.split(' ');
   const all = { ...headers, connection: 'keep-alive', 'x-request-id': 'same' };
-  const request = get({ hostname, port, path, headers: all, agent: false });
-  const [response] = (await once(request, 'response')) as [IncomingMessage];
-  return { status: response.statusCode, headers: { ...response.headers, date: '' }, body: await text(response) };
+  const sent = request(registry.url, { method, path: `/v1/${path}`, headers: all, agent: false }).end(body);
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  const varying = { date: '', 'x-manifest-index': '' };
+  return { status: response.statusCode, headers: { ...response.headers, ...varying }, body: await text(response) };
 }
 
-test.each([
-  ['app/a', {}, 200],
-  ['app/a?raw', {}, 200],
-  ['app/b/', {}, 200],
-  ['app?recurse', {}, 200],
-  ['app/?keys&separator=%2F', {}, 200],
-  ['missing', {}, 404],
-  ['app//a', {}, 301],
-  ['app/../a', {}, 301],
-  ['', {}, 400],
-  ['app/a', { host: 'rebound.example', 'accept-language': 'en' }, 403],
-])('the fast path reads "%s" with the headers %j like Fastify', async (key, headers, status) => {
-  const path = `/v1/kv/${key}`;
-  const lines = Object.entries({ host: 'localhost', ...headers }).map(([name, value]) => `${name}: ${value}\r\n`);
-  expect(recognize(Buffer.from(`GET ${path} HTTP/1.1\r\n${lines.join('')}\r\n`), table)).not.toBeNull();
-  const fast = await read(path, headers);
+function isFast(line: string, headers: Headers = {}, body = ''): boolean {
+  const all = { host: 'localhost', ...headers, ...(body && { 'content-length': body.length }) };
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
+  return (
+    recognize(Buffer.from(`${line.replace(' ', ' /v1/')} HTTP/1.1\r\n${lines.join('')}\r\n${body}`), table) !== null
+  );
+}
+
+test.each<[line: string, status: number, headers?: Headers, body?: string]>([
+  ['GET kv/app/a', 200],
+  ['GET kv/app/a?raw', 200],
+  ['GET kv/app/b/', 200],
+  ['GET kv/app?recurse', 200],
+  ['GET kv/app/?keys&separator=%2F', 200],
+  ['GET kv/app/?keys&separator=/', 200],
+  ['GET kv/missing', 404],
+  ['GET kv/app//a', 301],
+  ['GET kv/app/../a', 301],
+  ['GET kv/', 400],
+  ['GET kv/app/a', 403, { host: 'rebound.example', 'accept-language': 'en' }],
+  ['GET kv/app/a', 403, { 'sec-fetch-site': 'cross-site' }],
+  ['GET kv/app/a', 400, { 'x-consul-namespace': 'other' }],
+  ['PUT kv/app/c?flags=3', 200, { 'content-type': 'text/plain' }, 'no JSON'],
+  ['PUT kv/app//c', 400, {}, 'a'],
+  ['DELETE kv/app/d?recurse', 200],
+  ['GET catalog/node/10.0.0.1', 200],
+  ['GET catalog/node/10.0.0.1/', 200],
+  ['GET catalog/node/', 400],
+  ['GET catalog/nodes?node-meta=a:b&filter=Node+==+a', 200],
+  ['GET health/state/critical', 200],
+  ['GET agent/service/a/b', 200],
+  ['GET agent/services', 200, { 'x-forwarded-for': '192.0.2.1' }],
+  ['GET agent/health/service/name/db?format=text', 503],
+  ['GET status/leader', 200],
+  ['GET session/list', 200],
+  ['PUT session/renew/00000000-0000-0000-0000-000000000000', 404],
+  ['PUT agent/service/register', 200, { 'content-type': 'application/x-www-form-urlencoded' }, service],
+  ['PUT agent/service/register', 400, {}, '{'],
+  ['PUT agent/check/fail/service:a/b?note=a+b', 200],
+])('the fast path serves "%s" with the status %i like Fastify', async (line, status, headers = {}, body = '') => {
+  expect(isFast(line, headers, body)).toBe(true);
+  const fast = await send(line, headers, body);
   expect(fast.status).toBe(status);
-  // A header that the fast path does not know sends the request to Fastify.
-  expect(await read(path, { ...headers, 'x-unknown': '1' })).toEqual(fast);
+  // This header means nothing to the server, but sends the request to Fastify.
+  expect(await send(line, { ...headers, 'proxy-connection': 'keep-alive' }, body)).toEqual(fast);
+});
+
+test.each([
+  'GET agent/service/register',
+  'GET agent/service/register/',
+  'GET agent/service/deregister/db',
+  'GET agent/service/db?hash=1',
+  'GET catalog/nodes?index=1',
+  'GET catalog/nodes?token=secret',
+  'PUT txn',
+])('the fast path leaves "%s" to Fastify', (line) => {
+  expect(isFast(line)).toBe(false);
 });

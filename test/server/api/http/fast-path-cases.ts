@@ -55,6 +55,14 @@ export const hotRequests: Readonly<Record<string, string>> = {
     'tracestate: vendor=1',
     'baggage: tenant=a',
   ]),
+  'a lookup with headers that the server does not know': request('GET /v1/services/billing', [
+    'X-B3-Sampled: 1',
+    'b3: 0',
+    'Uber-Trace-Id: 1:2:0:1',
+    'X-Tenant: a',
+  ]),
+  'a lookup from a page of another site': request('GET /v1/services/billing', ['Sec-Fetch-Site: cross-site']),
+  'a space and a slash in a parameter': request('GET /v1/services?name=a+b/c'),
 };
 
 const hidden = request(`DELETE ${instance}`);
@@ -103,6 +111,12 @@ export const oddRequests: Readonly<Record<string, string>> = {
   'an expectation': hiding('Expect: 100-continue', length),
   'an upgrade': hiding('Connection: Upgrade', 'Upgrade: h2c'),
   'the last request of a connection': hiding('Connection: close'),
+  'a second header for the connection': request(beat, ['Proxy-Connection: keep-alive']),
+  'too many headers': request(
+    beat,
+    Array.from({ length: 100 }, (_, at) => `X${at}: a`),
+  ),
+  'a repeated forwarding header': request(beat, ['X-Forwarded-For: 192.0.2.1', 'X-Forwarded-For: 192.0.2.2']),
   'a compressed body': hiding('Content-Encoding: gzip', length),
   'a write of a web page': request(beat, ['Origin: http://evil.example']),
   'headers that are too long': request(beat, [`Accept: ${'a'.repeat(20_000)}`]),

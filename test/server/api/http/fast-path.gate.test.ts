@@ -126,6 +126,7 @@ describe('the fast path leaves to Fastify', () => {
     expect((await send(url, { path: '/v1/services/billing' })).body).toHaveLength(1_001);
     expect(parsed).toHaveLength(1);
     await expect.poll(() => metrics.render()).toMatch(/method="GET",status="200"} 1\n/);
+    expect(await metrics.render()).toContain('\nmanifest_http_fast_path_handovers_total 1\n');
   });
 });
 

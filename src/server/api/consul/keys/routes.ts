@@ -23,9 +23,6 @@ import { indexOf, maxTransactionBytes, parseTransaction, sessionIdOf, unsigned64
 
 const keysPath = '/v1/kv/';
 
-/** The fast path serves a read only if it has no other query parameters than these. */
-const readParameters = ['index', 'wait', 'stale', 'consistent', 'dc', 'raw', 'recurse', 'keys', 'separator'];
-
 /** Consul's API for keys and transactions (docs/consul.md). */
 export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
   const ofKey = (
@@ -51,9 +48,8 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
       else reply.type('application/json').send(Buffer.from(String(result.isApplied)));
     };
   };
-  const reading = ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter));
   return [
-    { ...reading, endpoint: { ...reading.endpoint, isFrequent: true, query: readParameters } },
+    ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter)),
     ofKey('PUT', operations.writeKeys, write(putStepOf)),
     ofKey('DELETE', operations.writeKeys, write(deleteStepOf)),
     protectedRoute('PUT', '/txn', operations.readKeysAtomically, maxTransactionBytes, (request, reply) => {

@@ -224,7 +224,8 @@ class FastConnection {
       return;
     }
     const work = () => {
-      if (bodyBytes > 0) request.body = parseJsonBody(packet.subarray(headBytes));
+      const body = bodyBytes > 0 ? packet.subarray(headBytes) : undefined;
+      request.body = body && !target.route.hasRawBody ? parseJsonBody(body) : body;
       return andThen(target.route.handle(request, reply), respond);
     };
     call.begin(work, fail, bodyBytes);
@@ -319,6 +320,7 @@ class FastConnection {
     // `unshift` cannot put bytes back into a stream that has ended.
     if (socket.destroyed || socket.readableEnded) return void socket.destroy();
     this.#leave();
+    this.#path.pipeline.services.metrics?.handedOver();
     for (const [event, listener] of this.#listeners) socket.off(event, listener);
     socket.setTimeout(0).pause().unshift(unread);
     noteArrival(socket, arrivedMs);
