@@ -534,7 +534,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Hundreds of instances with a thousand tags each are restored in one turn',
-    file: 'src/state/registry/catalog/catalog.ts',
+    file: 'src/state/registry/catalog/snapshot-loading.ts',
     search: 'lists > longStep ? longStep : 1',
     replacement: '1',
     caughtBy: [

@@ -16,7 +16,7 @@ export const visibilityMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The total of a list counts the instances of hidden environments',
-    file: 'src/state/registry/catalog/catalog.ts',
+    file: 'src/state/registry/catalog/instance-search.ts',
     search: 'total -= service.sizeIn(environment)',
     replacement: 'total -= 0',
     caughtBy: [{ test: 'test/state/registry/catalog/visible-totals.test.ts' }],

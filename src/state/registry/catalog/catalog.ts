@@ -10,47 +10,43 @@
  * These rules hold:
  * - Whatever the catalog returns is a copy that never changes. A heartbeat writes only three numbers of the row.
  * - No result depends on the slot of a row, or on which objects are cached or shared. Members differ in all of these.
+ * - An index that only reads need is built at its first use, and follows the rows from outside (`row-follower.ts`).
  * - A search or a snapshot sees the state at its first step, however often it pauses.
  */
 
 import type { LazyList } from '../../../shared/base/lazy-list.ts';
 import { inOneGo, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
-import { mayLookUp } from '../../../shared/replicated/access/read-limits.ts';
-import { lowerBound, SortedKeys } from '../../../shared/replicated/collections/sorted-keys.ts';
-import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
-import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
+import { SortedKeys } from '../../../shared/replicated/collections/sorted-keys.ts';
+import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
-import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import type {
   CatalogNode,
   CatalogQuery,
-  CatalogSummary,
   InstanceFilter,
   InstanceKey,
 } from '../../../shared/replicated/queries/catalog-queries.ts';
-import {
-  hidesAny,
-  showsShared,
-  type Visibility,
-  type VisibleFilter,
-} from '../../../shared/replicated/queries/visible-filter.ts';
-import type { QueryableStatus, Registration } from '../../../shared/replicated/records.ts';
+import type { VisibleFilter } from '../../../shared/replicated/queries/visible-filter.ts';
+import type { Registration } from '../../../shared/replicated/records.ts';
 import { estimateCatalogMemory } from '../../../shared/replicated/stored/memory-estimate.ts';
+import type { CatalogParts } from './catalog-parts.ts';
 import { CheckedInstances } from './checked-instances.ts';
 import { Dependents } from './dependents.ts';
+import { InstanceSearch, type StatusIndex } from './instance-search.ts';
 import { LeaseTable } from './lease-table.ts';
-import { type CatalogParts, ListedService } from './listed-service.ts';
+import { ListedService } from './listed-service.ts';
 import { objectCache } from './object-cache.ts';
 import { OwningNodes } from './owning-nodes.ts';
 import { instanceOf, type PackedRegistration, pack } from './packed-registration.ts';
-import { Page, type Selection } from './page.ts';
+import type { Selection } from './page.ts';
 import { Postings } from './postings.ts';
 import type { Profile } from './profiles.ts';
 import type { Renewal } from './renewal.ts';
 import { RestartingInstances } from './restarting-instances.ts';
 import { isRoutine } from './routine.ts';
-import { type FollowedRows, type Row, RowList, Rows } from './rows.ts';
-import { hasConditions, searchingFew, searchingInOrder, searchingService, takesWholeServices } from './searches.ts';
+import { type FollowedRows, type Row, Rows } from './rows.ts';
+import { searchingService } from './searches.ts';
+import { type ServicesSelection, summarizing } from './service-pages.ts';
+import { type Alike, loadingSnapshot } from './snapshot-loading.ts';
 import type { StatusRun } from './status-runs.ts';
 import { ValueIndexes } from './value-indexes.ts';
 
@@ -63,25 +59,6 @@ export interface StatusCounts {
   readonly unhealthy: number;
   readonly unknown: number;
 }
-
-/** A page of services. */
-export interface ServicesSelection {
-  readonly services: readonly CatalogSummary[];
-  /** The number of matching services on all pages. */
-  readonly total: number;
-  readonly hasMore: boolean;
-}
-
-/** The routine rows of a snapshot that have the profile of an earlier row. */
-interface Alike {
-  readonly service: ListedService;
-  /** The lease ids in each status. */
-  readonly up: number[];
-  readonly unknown: number[];
-}
-
-/** Loading this many routine rows takes as long as one long step of sliced work. */
-const rowsPerStep = 128;
 
 /** The catalog without the methods that change its instances. */
 export type ReadonlyCatalog = Omit<
@@ -103,7 +80,7 @@ export class Catalog {
   readonly #unhealthy = new Set<ListedService>();
   /** Services whose lists may have to be sorted before they are read. */
   readonly #untidy = new Set<ListedService>();
-  readonly #byStatus: Readonly<Record<QueryableStatus, Postings<number>>>;
+  readonly #byStatus: StatusIndex;
   readonly #byValue: ValueIndexes;
   /** The estimated memory of all registrations, without their index entries. */
   #registrationBytes = 0;
@@ -113,16 +90,16 @@ export class Catalog {
     values: 0,
     furtherEnvironments: 0,
   };
-  readonly #maxCandidates: number;
+  readonly #search: InstanceSearch;
   /** The services that have changed since `takeChanged`. Without this set, all services count as changed. */
   #changed: Set<string> | undefined;
 
   constructor(maxCandidates = defaultMaxCandidates) {
-    this.#maxCandidates = maxCandidates;
-    const index = { limit: this.#maxCandidates, incomplete: this.#incomplete };
+    const index = { limit: maxCandidates, incomplete: this.#incomplete };
     const newPostings = () => new Postings<number>(index);
     this.#byStatus = { up: newPostings(), unhealthy: newPostings(), unknown: newPostings(), down: newPostings() };
     this.#byValue = new ValueIndexes(newPostings);
+    this.#search = new InstanceSearch(this, this.#byStatus, this.#byValue, maxCandidates);
   }
 
   get size(): number {
@@ -169,7 +146,7 @@ export class Catalog {
    * the iteration, but not added or removed.
    */
   *byService(services?: readonly string[]): Iterable<Row> {
-    for (const service of this.#inOrder({ services })) {
+    for (const service of this.#search.inOrder({ services })) {
       // The change of one candidate can change another candidate, so each instance is read when its turn comes.
       for (const slot of service.slotsById()) yield this.#rows.at(slot);
     }
@@ -191,7 +168,7 @@ export class Catalog {
 
   /** Yields the slots of each service in the order of `byService`. */
   *slotsByService(): Iterable<readonly number[]> {
-    for (const service of this.#inOrder({})) yield service.slotsById();
+    for (const service of this.#search.inOrder({})) yield service.slotsById();
   }
 
   /** Returns all rows by ascending lease id. Later changes do not affect the list. */
@@ -284,40 +261,12 @@ export class Catalog {
    * Returns each service's node of the dependency graph, sorted by name. A node stays the same object until it changes.
    */
   nodes(): readonly CatalogNode[] {
-    return [...this.#inOrder({})].map((service) => service.node());
+    return [...this.#search.inOrder({})].map((service) => service.node());
   }
 
-  /**
-   * A page of services by name, each with its counts, in slices: the state as of the last step.
-   * @param after name of the last service of the previous page
-   */
-  *summaries(query: CatalogQuery, limit: number, after = ''): Sliced<ServicesSelection> {
-    // This pass builds the summaries in slices. Services cache them, so the final pass rebuilds only those that
-    // changed.
-    for (const service of this.#pageOfServices(query, limit, after).services) {
-      service.summaryIn(query.environment);
-      if (slice.isOver(longStep)) yield;
-    }
-    const { services, total, hasMore } = this.#pageOfServices(query, limit, after);
-    return { services: services.map((service) => service.summaryIn(query.environment)), total, hasMore };
-  }
-
-  #pageOfServices({ services, name: prefix = '', ...conditions }: CatalogQuery, limit: number, after: string) {
-    const all =
-      services === undefined
-        ? this.#names.all()
-        : [...new Set(services)].sort().filter((name) => this.#services.has(name));
-    const named = all.slice(lowerBound(all, prefix), lowerBound(all, `${prefix}~`));
-    const matching = hasConditions(conditions)
-      ? named.filter((name) => this.#services.get(name)?.meets(conditions))
-      : named;
-    const begin = lowerBound(matching, `${after}\0`);
-    const page = matching.slice(begin, begin + limit);
-    return {
-      services: page.flatMap((name) => this.#services.get(name) ?? []),
-      total: matching.length,
-      hasMore: begin + limit < matching.length,
-    };
+  /** See `summarizing`. */
+  summaries(query: CatalogQuery, limit: number, after = ''): Sliced<ServicesSelection> {
+    return summarizing(this, query, limit, after);
   }
 
   /** Adds an instance with a new lease. Any earlier lease of the same instance must have been removed. */
@@ -347,37 +296,21 @@ export class Catalog {
     this.#registrationBytes += registration.memoryBytes;
   }
 
-  /**
-   * Fills an empty catalog from a snapshot. Most rows differ from an earlier row only in their id and their numbers. They
-   * are counted once for each profile, and an index sorts them in only when it is used.
-   * @param addOther must add any other row to the catalog in which it belongs
-   */
-  *loading(instances: LazyList<InstanceHeader>, addOther: (instance: InstanceHeader) => void): Sliced<void> {
-    if (instances instanceof RowList) return yield* this.#loadingRows(instances, addOther);
-    for (const instance of instances) {
-      addOther(instance);
-      if (slice.isOver(stepsToAdd(instance.registration))) yield;
-    }
+  /** See `loadingSnapshot`. @param addOther must add any other row to the catalog in which it belongs */
+  loading(instances: LazyList<InstanceHeader>, addOther: (instance: InstanceHeader) => void): Sliced<void> {
+    return loadingSnapshot(instances, {
+      addOther,
+      serviceOf: ({ name }) => this.#services.get(name) as ListedService,
+      addAlike: (rows, at, groups) => this.#addAlike(rows, at, groups),
+      countAlike: (profile, alike) => this.#countAlike(profile, alike),
+    });
   }
 
-  *#loadingRows({ rows, length }: RowList, addOther: (row: Row) => void): Sliced<void> {
-    const groups = new Map<Profile, Alike>();
-    for (let at = 0; at < length; at++) {
-      if (at % rowsPerStep === 0 && slice.isOver(longStep)) yield;
-      if (this.#addAlike(rows, at, groups)) continue;
-      const { profile } = rows.registrationAt(at);
-      addOther(rows.at(at));
-      if (!groups.has(profile) && isRoutine(profile, rows.stateAt(at)))
-        groups.set(profile, { service: this.#services.get(profile.name) as ListedService, up: [], unknown: [] });
-      if (slice.isOver(stepsToAdd(profile))) yield;
-    }
-    for (const [profile, { service, up, unknown }] of groups) {
-      service.countAlike(profile, up.length, unknown.length);
-      this.#byStatus.up.addAll(up);
-      this.#byStatus.unknown.addAll(unknown);
-      this.#byValue.addAll(profile, up.concat(unknown));
-      if (slice.isOver(longStep)) yield;
-    }
+  #countAlike(profile: Profile, { service, up, unknown }: Alike): void {
+    service.countAlike(profile, up.length, unknown.length);
+    this.#byStatus.up.addAll(up);
+    this.#byStatus.unknown.addAll(unknown);
+    this.#byValue.addAll(profile, up.concat(unknown));
   }
 
   /** It does nothing, and returns `false`, unless the row is routine and its profile has a group. */
@@ -542,96 +475,10 @@ export class Catalog {
     return service ? yield* searchingService(this.#rows, service, filter) : [];
   }
 
-  /**
-   * Finds a page of matching instances, sorted by name and id, in slices. The result is the state at the first step.
-   * If the narrowest index has few candidates, they are filtered and sorted. Otherwise the rows are scanned in order, and
-   * the scan stops at the end of the page if the indexes give the number of matches.
-   */
-  *selecting(given: VisibleFilter, limit: number, offset: number, after?: InstanceKey): Sliced<Selection> {
-    // A visibility that hides nothing is dropped, because the indexes cannot count the matches of two conditions.
-    const isIdle = given.visibility && !hidesAny(given.visibility, this.hasFurtherEnvironments);
-    const filter = isIdle ? { ...given, visibility: undefined } : given;
-    const total = this.#knownTotal(filter);
-    if (total !== null && after === undefined && offset >= total) return { instances: [], total, hasMore: false };
-    const page = new Page(limit, offset, after);
-    // This estimates how many instances a scan visits if matches are spread evenly. An index is used if it has fewer.
-    const looksInOrder = total === null ? this.size : ((offset + limit + 1) / total) * this.size;
-    const few = this.#fewCandidates(filter, looksInOrder);
-    if (few) yield* searchingFew(this.#rows, few, filter, page);
-    else if (total === null) yield* searchingInOrder(this.#rows, this.#inOrder(filter), filter, page, false);
-    else yield* searchingInOrder(this.#rows, this.#inOrder(filter, after?.name), filter, page, true);
-    const selection = yield* page.selection();
-    return total === null ? selection : { ...selection, total };
+  /** See `InstanceSearch.selecting`. */
+  selecting(filter: VisibleFilter, limit: number, offset: number, after?: InstanceKey): Sliced<Selection> {
+    return this.#search.selecting(filter, limit, offset, after);
   }
-
-  /** Returns the number of matches if the sizes of services and indexes give it without a scan, or else `null`. */
-  #knownTotal(filter: VisibleFilter): number | null {
-    const { visibility, ...others } = filter;
-    if (visibility) return takesWholeServices(others) ? visibleTotalOf(this.#inOrder(filter), visibility) : null;
-    if (takesWholeServices(filter)) {
-      if (filter.services === undefined && filter.name === undefined) return this.size;
-      let total = 0;
-      for (const { size } of this.#inOrder(filter)) total += size;
-      return total;
-    }
-    const conditions = Object.values(filter).filter((condition) => condition !== undefined);
-    if (conditions.length > 1 || filter.status === 'serving') return null;
-    if (filter.status !== undefined) return this.#byStatus[filter.status].size;
-    return this.#byValue.countOf(filter);
-  }
-
-  /** Returns the slots of the candidates from the narrowest index; `null` if no index narrows them to at most `most`. */
-  #fewCandidates(filter: InstanceFilter, most: number): number[] | null {
-    const { status, instance_id } = filter;
-    if (instance_id !== undefined) {
-      return [...this.#inOrder(filter)].flatMap((service) => service.slotOf(instance_id) ?? []);
-    }
-    const byValue = this.#byValue.narrowest(filter);
-    const byStatus = status === undefined || status === 'serving' ? null : this.#byStatus[status].members;
-    const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
-    const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
-    if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
-    const slots: number[] = [];
-    for (const leaseIds of lists) for (const leaseId of leaseIds) slots.push(this.#slotOf(leaseId));
-    return slots;
-  }
-
-  /**
-   * Yields the services that may have matches, sorted by name. Finish the iteration before the next change.
-   * @param from services with names before this name are skipped
-   */
-  *#inOrder({ services, name: prefix = '', visibility }: VisibleFilter, from = ''): Iterable<ListedService> {
-    const limit = visibility?.limit;
-    const names = services === undefined ? this.#names.all() : [...new Set(services)].sort();
-    for (let position = lowerBound(names, from > prefix ? from : prefix); position < names.length; position++) {
-      const name = names[position] ?? '';
-      if (!name.startsWith(prefix)) return;
-      const service = this.#services.get(name);
-      if (service && (!limit || mayLookUp(limit, name))) yield service;
-    }
-  }
-}
-
-/** Counts the visible instances of some services. Returns `null` if that takes a look at each instance. */
-function visibleTotalOf(services: Iterable<ListedService>, visibility: Visibility): number | null {
-  let total = 0;
-  for (const service of services) {
-    const { name } = service;
-    if (standsForNodes(name) && visibility.limit?.nodeId !== undefined) return null;
-    total += service.size;
-    if (!hidesAny(visibility, service.furtherEnvironments > 0)) continue;
-    // `#inOrder` has skipped the hidden services, and no visibility hides only the instances without an environment.
-    for (const environment of service.environments) {
-      if (!showsShared(visibility, { name, metadata: { environment } })) total -= service.sizeIn(environment);
-    }
-  }
-  return total;
-}
-
-/** Each tag and each dependency has a list in an index. */
-function stepsToAdd({ metadata }: Pick<Profile, 'metadata'>): number {
-  const lists = (metadata.tags?.length ?? 0) + (metadata.dependencies?.length ?? 0);
-  return lists > longStep ? longStep : 1;
 }
 
 const listedTwice = (name: string, id: string): Error => new Error(`The instance '${name}/${id}' is listed twice.`);

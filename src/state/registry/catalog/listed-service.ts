@@ -9,15 +9,16 @@ import type {
   CatalogSummary,
 } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { assumedEnvironment, type Environment, type Status } from '../../../shared/replicated/records.ts';
-import type { Dependents } from './dependents.ts';
+import type { CatalogParts } from './catalog-parts.ts';
 import { IdOrder } from './id-order.ts';
 import { LazyIndexes, minRowsToKeepIndexes } from './lazy-indexes.ts';
 import { Minimums } from './minimums.ts';
 import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
-import type { Row, RowReader } from './rows.ts';
+import type { Row } from './rows.ts';
 import { drained, healthOf, isHealthyUnlabelled, makeNode, numbersIn, numbersOf, sizeOf } from './service-counts.ts';
+import { listsOf, maxDependencies, maxValues, meetsConditions, profilesIn, type ValueKind } from './service-values.ts';
 import type { Sites } from './sites.ts';
 import { newestFirst } from './sorted-versions.ts';
 import type { StatusRun } from './status-runs.ts';
@@ -27,27 +28,8 @@ import { formatTimestamp } from './views.ts';
 const noInstances = { up: 0, unknown: 0, unhealthy: 0 };
 const statuses = Object.keys(noInstances) as readonly Status[];
 
-/** The most interface types, the most owners and the most tags that the summary of a service lists. */
-const maxValues = 20;
-
-/**
- * The most dependencies of a service that the catalog and the graph show. 850 registrations can name a million
- * dependencies, which would take a second to sort.
- */
-const maxDependencies = 1_000;
-
 /** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
 export const maxCopiedRows = 2_000;
-
-/** What all services of a catalog share. */
-export interface CatalogParts {
-  readonly rows: RowReader;
-  readonly dependents: Dependents;
-  /** The sum of the distinct tags, versions and other values of all services. */
-  values: number;
-  /** The sum of the further environments of all services. */
-  furtherEnvironments: number;
-}
 
 /** A profile that rows of the service have. Its values are counted only once. */
 interface ProfileUse {
@@ -459,27 +441,15 @@ export class ListedService implements Peers {
   summaryIn(environment: string | undefined): CatalogSummary {
     const whole = this.summary();
     if (environment === undefined) return whole;
-    const profiles = this.#profilesIn(environment);
+    const profiles = profilesIn(this, environment);
     if (profiles.length === this.#profiles.size) return whole;
     if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
-    const numbers = numbersIn(this.headers(), environment);
-    const valuesOf = (listOf: (profile: Profile) => readonly string[] | undefined, most = maxValues) => {
-      const values = new ValueCounts();
-      for (const profile of profiles) values.change(listOf(profile) ?? [], 1);
-      return values.some(most);
+    this.#part = {
+      of: whole,
+      environment,
+      summary: { ...whole, ...numbersIn(this.headers(), environment), ...listsOf(profiles) },
     };
-    const lists = {
-      interfaces: valuesOf(interfaceTypesOf),
-      owners: valuesOf(({ metadata: { owner } }) => (owner === undefined ? [] : [owner])),
-      tags: valuesOf(({ metadata }) => metadata.tags),
-      dependencies: valuesOf(({ metadata }) => metadata.dependencies, maxDependencies),
-    };
-    this.#part = { of: whole, environment, summary: { ...whole, ...numbers, ...lists } };
     return this.#part.summary;
-  }
-
-  #profilesIn(wanted: string): Profile[] {
-    return [...this.profiles()].filter(({ metadata }) => (metadata.environment ?? assumedEnvironment) === wanted);
   }
 
   /** Yields the distinct profiles of the instances, in no particular order. */
@@ -494,34 +464,32 @@ export class ListedService implements Peers {
 
   /** Yields the distinct tags, owners or regions of the service's instances. */
   valuesOf(kind: 'tag' | 'owner' | 'region'): Iterable<string> {
-    return (kind === 'tag' ? this.#tags : kind === 'owner' ? this.#owners : this.#regions).all();
+    return this.#valuesOf(kind).all();
   }
 
-  /**
-   * Whether the service has the requested status, and each other condition is met by at least one of its instances. With an
-   * environment, only the instances in that environment count.
-   */
-  meets({ status, tags = [], interface: type, environment, version, metadata }: CatalogConditions): boolean {
-    const own = environment === undefined ? undefined : this.#profilesIn(environment);
-    const has = (counts: ValueCounts, value: string | undefined, isOwn: (profile: Profile) => unknown): boolean =>
-      value === undefined || (counts.countOf(value) > 0 && (own?.some(isOwn) ?? true));
+  /** See `meetsConditions`. */
+  meets(conditions: CatalogConditions): boolean {
+    const { environment } = conditions;
+    if (environment !== undefined && !this.#runsIn(environment)) return false;
+    return meetsConditions(this, conditions);
+  }
+
+  #runsIn(environment: string): boolean {
+    if (this.#environments[environment]) return true;
     return (
-      own?.length !== 0 &&
-      tags.every((tag) => has(this.#tags, tag, (each) => each.metadata.tags?.includes(tag))) &&
-      has(this.#interfaces, type, (each) => interfaceTypesOf(each).some((other) => other === type)) &&
-      has(this.#versions, version, (each) => each.version === version) &&
-      has(this.#regions, metadata?.region, (each) => each.metadata.region === metadata?.region) &&
-      has(this.#owners, metadata?.owner, (each) => each.metadata.owner === metadata?.owner) &&
-      (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
+      environment === assumedEnvironment &&
+      this.environments.reduce((sum, each) => sum + this.sizeIn(each), 0) < this.size
     );
   }
-}
 
-// A new condition fails to compile here. Test it in `meets`, and then list it.
-null as unknown as keyof CatalogConditions satisfies
-  | 'status'
-  | 'tags'
-  | 'interface'
-  | 'environment'
-  | 'version'
-  | 'metadata';
+  hasValue(kind: ValueKind, value: string): boolean {
+    return this.#valuesOf(kind).countOf(value) > 0;
+  }
+
+  #valuesOf(kind: ValueKind): ValueCounts {
+    if (kind === 'tag') return this.#tags;
+    if (kind === 'owner') return this.#owners;
+    if (kind === 'region') return this.#regions;
+    return kind === 'version' ? this.#versions : this.#interfaces;
+  }
+}

@@ -59,7 +59,7 @@ test.each<[line: string, status: number, headers?: Headers, body?: string]>([
   ['GET catalog/node/10.0.0.1', 200],
   ['GET catalog/node/10.0.0.1/', 200],
   ['GET catalog/node/', 400],
-  ['GET catalog/nodes?node-meta=a:b&filter=Node+==+a', 200],
+  ['GET catalog/nodes?node-meta=a:b&filter=Node+%3D%3D+a', 200],
   ['GET health/state/critical', 200],
   ['GET agent/service/a/b', 200],
   ['GET agent/services', 200, { 'x-forwarded-for': '192.0.2.1' }],
