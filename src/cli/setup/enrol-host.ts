@@ -3,6 +3,7 @@ import { shellWord } from '../../shared/base/text/shell-word.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { allNodes, nodeOfRecord } from '../../shared/model/nodes/node-records.ts';
 import { matchesPattern } from '../../shared/replicated/access/tokens.ts';
+import { nodeKey } from '../../shared/replicated/nodes/nodes.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { GivenInvitation } from './given-invitation.ts';
@@ -109,7 +110,8 @@ function lackOfRights(
 }
 
 async function checkRegistered(agent: InstalledAgent, name: string): Promise<void> {
-  const nodes = (await (await agent.client()).list(allNodes)).map((record) => nodeOfRecord(record));
+  const ofNode = { ...allNodes, metadata: { [nodeKey]: name } };
+  const nodes = (await (await agent.client()).list(ofNode)).map((record) => nodeOfRecord(record));
   if (nodes.some((node) => node?.name === name && !node.isSilent)) return;
   throw new Error(`the agent has not registered ${name} yet`);
 }

@@ -1,4 +1,5 @@
 import type { LockService } from '../../shared/model/locks/lock-service.ts';
+import type { ListedNode } from '../../shared/model/nodes/listed-nodes.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import type {
   CallOptions,
@@ -20,6 +21,8 @@ import type { SourceService } from '../../shared/model/sources/source-service.ts
  */
 export interface RemoteMember extends Omit<RegistryService, 'watch'>, ClusterService {
   watch(query: Partial<GroupedWatchQuery>, options?: ServedOptions): AsyncIterable<StreamedEvent>;
+  /** Only the REST API has this read. @internal */
+  nodes?(options?: CallOptions): Promise<readonly ListedNode[]>;
   readonly locks: LockService;
   readonly sources: SourceService;
   /** Ends its connections. */

@@ -4,6 +4,7 @@ import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drain
 import type { FigureHistory } from '../../shared/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../shared/model/history.ts';
 import type { LockService } from '../../shared/model/locks/lock-service.ts';
+import type { ListedNode } from '../../shared/model/nodes/listed-nodes.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../shared/model/overview.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { checkFilters } from '../../shared/model/queries/query-parameters.ts';
@@ -35,7 +36,7 @@ import type {
 } from '../../shared/model/service.ts';
 import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import { withLongNames } from '../../shared/replicated/environment-names.ts';
-import { type ErrorProblem, RegistryError } from '../../shared/replicated/errors.ts';
+import { type ErrorProblem, invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
 import type { ExpectationResult } from '../../shared/replicated/expectation.ts';
 import type { CatalogQuery, InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { HeartbeatTarget, InstanceRecord, RegistrationResult } from '../../shared/replicated/records.ts';
@@ -299,6 +300,13 @@ export class RegistryCalls implements RegistryService, ClusterService {
 
   overview({ environment, ...options }: ReadOptions & ReportQuery = {}): Promise<ReadResponse<Overview>> {
     return this.#read(options, (member, attempt) => member.overview({ ...attempt, environment }));
+  }
+
+  /** The command `nodes` uses this call. @internal */
+  nodes(): Promise<readonly ListedNode[]> {
+    const ask = (member: RemoteMember, attempt: CallOptions) =>
+      member.nodes?.(attempt) ?? Promise.reject(invalidParameter('members', 'Only the REST API lists the nodes.'));
+    return this.#attempts.call({}, read, ask).catch(explainUnknownCall);
   }
 
   status(options: StatusOptions = {}): Promise<ClusterStatus> {

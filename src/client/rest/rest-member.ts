@@ -3,6 +3,7 @@ import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait } from '../../shared/model/locks/lock-service.ts';
+import type { ListedNode } from '../../shared/model/nodes/listed-nodes.ts';
 import type { StreamedEvent } from '../../shared/model/queries/grouped-watch.ts';
 import { parametersOf } from '../../shared/model/queries/query-parameters.ts';
 import type {
@@ -178,6 +179,7 @@ function restMember(given: string, ca: CaSource, httpClient: HttpClient | undefi
         query: queryOf({ environment: options?.environment }),
         returns: ['problems'],
       }),
+    nodes: async (options) => (await get<readonly ListedNode[]>(options, { path: '/v1/nodes' })).value,
 
     watch,
 

@@ -13,6 +13,7 @@ export const addedRoutes: readonly string[] = [
   'Consul PUT /agent/batch/consul',
   'Consul PUT /agent/batch/native',
   'Consul PUT /catalog/import',
+  'REST GET /nodes',
 ];
 
 const indexIn = (masked: unknown): number => Number(/\d+/.exec(String(masked)));

@@ -82,7 +82,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
       'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search serviceMetrics sources stateHash status watch watchers whoAmI why',
     rest:
       'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getServiceMetrics getWatchers listInstances listLocks listSources search watch whoAmI why',
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getServiceMetrics getWatchers listInstances listLocks listNodes listSources search watch whoAmI why',
     grpc: 'AwaitClaim Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListLocks ListServices ListSources Search Status Watch Watchers WhoAmI Why',
   },
   {

@@ -44,6 +44,7 @@ import { dependencyRoutes } from './dependencies.ts';
 import { descriptionRoutes } from './description-routes.ts';
 import { discoveryRoutes } from './discovery.ts';
 import { lockRoutes } from './locks.ts';
+import { nodeRoutes } from './nodes.ts';
 import { readRoutes } from './reads.ts';
 import { sourceRoutes } from './sources.ts';
 import { tokenRoutes } from './tokens.ts';
@@ -95,6 +96,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
     ...clusterRoutes,
     ...tokenRoutes,
     ...discoveryRoutes,
+    ...nodeRoutes,
     ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint)), {
       hasTls: options.tls !== undefined,
       needsToken: (id) =>

@@ -1,9 +1,10 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { HostedInstance } from '../../../../src/shared/model/nodes/hosted.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { run } from '../../command-line.ts';
+import { ScriptedMember } from '../../scripted-member.ts';
 
 useVirtualTime();
 
@@ -37,6 +38,21 @@ it('lists the nodes with their services and their maintenance', async () => {
   const [first] = JSON.parse((await command('nodes', '--json')).out);
   expect(first).toMatchObject({ name: 'web-4', meta: { rack: 'a' }, status: 'up', maintenance: false, services: 2 });
   expect((await command('get', 'shop')).out).toMatch(/NODE.*\nshop .* web-4 /);
+});
+
+it('counts the instances of previews too', async () => {
+  const service = { Name: 'cart', Port: 82, Meta: { manifest_environment: 'pr-7-on-staging' } };
+  await host('build-1', '10.0.0.20');
+  expect((await host('build-1', '10.0.0.20', { service })).status).toBe(200);
+  expect((await command('list', 'cart')).out).toContain('pr-7-on-staging');
+  expect((await command('nodes')).out).toMatch(/build-1 +10.0.0.20 +up +1 /);
+});
+
+it('lets the registry count, and downloads no instance', async () => {
+  const member = await ScriptedMember.start(() => ({ body: [{ name: 'db-1', services: 12 }] }));
+  onTestFinished(() => member.stop());
+  expect((await run(['nodes', '--json', '--url', member.url])).out).toContain('"services": 12');
+  expect(member.requests.map(({ url }) => url.pathname)).toEqual(['/v1/nodes']);
 });
 
 it('shows a node that an operator has drained', async () => {

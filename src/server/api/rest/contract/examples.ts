@@ -356,6 +356,18 @@ export const examples = {
   DependencyGraph: graph,
   Dependencies: { name: 'billing', status: 'up', transitive: true, dependencies: [ledger], ready: false },
   Dependents: { name: 'billing', status: 'up', transitive: true, dependents: [shop] },
+  Nodes: [
+    {
+      name: 'db-1',
+      address: '10.0.0.7',
+      meta: { rack: 'a' },
+      version: '0.8.0',
+      status: 'up',
+      maintenance: false,
+      draining: false,
+      services: 2,
+    },
+  ],
   PrometheusTargets: targets,
   Overview: overview,
   HealthReport: health,

@@ -290,6 +290,19 @@ export const getOverview = {
   errors: ['rate_limit_exceeded'],
 } as const satisfies ApiEndpoint;
 
+export const listNodes = {
+  ...reads,
+  id: 'listNodes',
+  operation: operations.list,
+  path: '/nodes',
+  prefixes: ['/v1'],
+  summary: 'List the nodes',
+  description: 'Returns the hosts with an agent and the external nodes, sorted by name.',
+  query: ['consistency'],
+  responses: readResponses('The nodes.', 'Nodes', lookupHeaders),
+  errors: [],
+} as const satisfies ApiEndpoint;
+
 export const getPrometheusTargets = {
   ...reads,
   id: 'getPrometheusTargets',

@@ -1,11 +1,12 @@
 import { z } from 'zod';
+import type { ListedNode } from '../../../../shared/model/nodes/listed-nodes.ts';
 import type { ErrorBody } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
-import { dependencies, errorCode } from './registry-schemas/common-fields.ts';
+import { dependencies, errorCode, status } from './registry-schemas/common-fields.ts';
 import { dependencySchemas } from './registry-schemas/dependencies.ts';
 import { history } from './registry-schemas/history.ts';
 import { copyAge, current, instanceSchemas, statusGroup, watched } from './registry-schemas/instances.ts';
@@ -27,6 +28,21 @@ const error = z
     retryable: z.boolean().describe('Whether the same request can succeed later. Repeating it is safe.'),
   } satisfies FieldSchemas<ErrorBody> & Readonly<Record<string, z.ZodType>>)
   .describe('All errors have this form.');
+
+const listedNode = z
+  .object({
+    name: z.string(),
+    address: z.string(),
+    meta: z.record(z.string(), z.string()),
+    version: z.string().describe('Release of the agent. 0.0.0 for an external node.'),
+    status: status.describe('unhealthy if the heartbeats of the agent are missing, or a check of the node fails.'),
+    maintenance: z.boolean().describe('Whether the agent is in maintenance.'),
+    external: z.literal(true).optional().describe('Present if the node has no agent.'),
+    refused: z.array(z.string()).optional().describe('Services that the members refuse to register for the agent.'),
+    draining: z.boolean().describe('Whether the node is drained, by an operator or by its maintenance.'),
+    services: count.describe('Number of its instances in all environments. Several ids of one process count once.'),
+  } satisfies FieldSchemas<ListedNode>)
+  .describe('One node.');
 
 /** Schemas of requests and responses, by their names in the OpenAPI document. */
 export const schemas = {
@@ -62,6 +78,7 @@ export const schemas = {
   ...tokenSchemas,
   ...lockSchemas,
   ...sourceSchemas,
+  Nodes: z.array(listedNode),
   PrometheusTargets: z.array(
     z
       .object({
