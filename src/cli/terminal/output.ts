@@ -1,5 +1,6 @@
 import { styleText } from 'node:util';
 import { type Command, Option } from 'commander';
+import type { ScalarStyleRule } from 'js-yaml';
 import { escapeControls, printable } from '../../shared/base/text/printable.ts';
 import { columnsOf } from './text-width.ts';
 
@@ -96,13 +97,16 @@ export function toJson(value: unknown, indent?: number): string {
 export async function renderData(value: unknown, format: OutputFormat): Promise<string | null> {
   if (format === 'json') return `${toJson(value, 2)}\n`;
   if (format !== 'yaml') return null;
-  const { stringify } = await import('yaml');
-  // The output has no anchors, because not every YAML parser supports them. It is also compatible with YAML 1.1, which
-  // many parsers use, and in which an unquoted `no` means false.
-  const options = { aliasDuplicateObjects: false, lineWidth: 0, compat: 'yaml-1.1' };
-  const text = stringify(value, options);
-  if (escapeControls(text) === text) return text;
-  return escapeControls(stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' }));
+  // This library writes twice as fast as `yaml`, and quotes texts such as `no`, which mean other values in YAML 1.1.
+  const { dump, DEFAULT_SCALAR_STYLE_RULES: usualRules, SCALAR_STYLE } = await import('js-yaml');
+  // An escape is valid only within double quotes.
+  const quoteControls: ScalarStyleRule = (layout) => {
+    if (escapeControls(layout.node.value) !== layout.node.value) layout.style = SCALAR_STYLE.DOUBLE_QUOTED;
+  };
+  const scalarStyleRules = [quoteControls, ...Object.values(usualRules)];
+  // The output has no anchors, because not every YAML parser supports them. `skipInvalid` omits undefined fields.
+  const options = { noRefs: true, lineWidth: -1, quoteStyle: 'double', skipInvalid: true, scalarStyleRules } as const;
+  return escapeControls(dump(value, options));
 }
 
 function pad(text: string, width: number): string {

@@ -54,7 +54,7 @@ describe('a table', () => {
 });
 
 describe('control characters', () => {
-  const odd = { 'k\u009b': ['a\u0085\u007f\u001b', '\u202eb', 'größer 𝄞'], plain: 'x' };
+  const odd = { 'k\u009b\u202e': 1, 'k\u202e': ['a\u0085\u007f\u001b', '\u202eb', 'größer 𝄞'], plain: 'x' };
 
   it('that change the direction of text are visible in tables', () => {
     expect(printable('a\u202eb\u2066c\u200f')).toBe('a�b�c�');
@@ -68,7 +68,13 @@ describe('control characters', () => {
 });
 
 it('quotes texts in YAML that readers of YAML 1.1 such as PyYAML would take for other values', async () => {
-  const texts = { region: 'no', note: 'on', opens: '12:30:00', last_heartbeat: '2026-01-01T00:00:00.000Z' };
+  const texts = {
+    region: 'no',
+    note: 'on',
+    opens: '12:30:00',
+    size: '1_000',
+    last_heartbeat: '2026-01-01T00:00:00.000Z',
+  };
   expect(parse((await renderData(texts, 'yaml')) ?? '', { version: '1.1' })).toEqual(texts);
 });
 

@@ -6,7 +6,7 @@ export function printable(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, '\u{FFFD}');
 }
 
-/** Matches the characters that `printable` replaces, and that `JSON.stringify` and the `yaml` package do not escape. */
+/** Matches the characters that `printable` replaces, and that `JSON.stringify` and the writer of YAML may not escape. */
 const unescaped = /[\u{7F}-\u{9F}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
 
 /** @param text JSON or YAML with control characters only inside double quotes, where `\uXXXX` escapes are valid */
