@@ -25,13 +25,26 @@ function nodeNameProblems({ nodeName }: AgentConfig): readonly string[] {
   return [`The members refuse the node name "${nodeName}", which every machine has. Set node_name or --node.`];
 }
 
-/** Returns the report of `--dry-run`, which ends with a line break. */
-export function dryRunText(config: AgentConfig): string {
+export interface ServiceRow {
+  readonly name: string;
+  readonly id: string;
+  readonly file: string;
+  /** The kinds of the checks, such as `http`. */
+  readonly checks: readonly string[];
+}
+
+/** The report of `--dry-run`. The command prints the services as a table between the heading and the other lines. */
+export interface DryRunReport {
+  readonly heading: string;
+  readonly services: readonly ServiceRow[];
+  readonly lines: readonly string[];
+}
+
+export function dryRunReport(config: AgentConfig): DryRunReport {
   const api = apiText(config);
   const dns = listenerText('DNS', config.dnsAddresses, config.dnsPort);
   const lines = [
-    `node ${config.nodeName} at ${config.address}, ${api}, ${dns}`,
-    ...serviceLines(config),
+    ...(config.services.length === 0 ? ['The files define no service that the agent can register.'] : []),
     ...config.checks.map(({ id, file, body }) => {
       const owner = textIn(body, 'serviceid') || 'the node';
       return `Check of ${owner}: ${id} (${kindOfCheck(body)}) in ${basename(file)}`;
@@ -41,7 +54,10 @@ export function dryRunText(config: AgentConfig): string {
     ...(config.notNeeded.length > 0 ? [`Not needed: ${config.notNeeded.join(', ')}.`] : []),
     ...problemLines(config),
   ];
-  return lines.map((line) => `${printable(line)}\n`).join('');
+  const services = config.services.map(({ name, id, file, body }) => {
+    return { name, id, file: basename(file), checks: listIn(body, 'checks').filter(isObject).map(kindOfCheck) };
+  });
+  return { heading: `node ${config.nodeName} at ${config.address}, ${api}, ${dns}`, services, lines };
 }
 
 /** Returns a line for each warning, and for each thing that does not work. A running agent logs these lines. */
@@ -79,15 +95,4 @@ function defaultsLine({ name, check, meta, oneIdPerAddress, hideFailed }: Servic
     ...(hideFailed === undefined ? [] : [`hide_failed = ${hideFailed}`]),
   ];
   return `Defaults for ${name}: ${parts.join(', ') || 'none'}`;
-}
-
-function serviceLines({ services }: AgentConfig): readonly string[] {
-  if (services.length === 0) return ['The files define no service that the agent can register.'];
-  const rows = services.map(({ name, id, file, body }) => {
-    const kinds = listIn(body, 'checks').filter(isObject).map(kindOfCheck);
-    return [name, id, basename(file), kinds.join(', ') || 'none'];
-  });
-  const table = [['SERVICE', 'ID', 'FILE', 'CHECKS'], ...rows];
-  const widths = [0, 1, 2].map((column) => table.reduce((most, row) => Math.max(most, row[column]?.length ?? 0), 0));
-  return table.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  '));
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
-import { dryRunText, problemLines, startsAnywayLine, worksCompletely } from '../../agent/config/dry-run.ts';
+import { problemLines, startsAnywayLine, worksCompletely } from '../../agent/config/dry-run.ts';
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { checkContainerAddress } from '../../agent/container-listeners.ts';
 import { containerReport } from '../../agent/containers/dry-run.ts';
@@ -32,6 +32,7 @@ import { nodeNames } from '../../shared/replicated/nodes/nodes.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, orUsageError, usageError } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
+import { dryRunText } from './dry-run-text.ts';
 import { isShuttingDown, takeStartNotifier } from './systemd.ts';
 
 export interface AgentFlags {

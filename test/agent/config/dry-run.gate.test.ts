@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
+import { worksCompletely } from '../../../src/agent/config/dry-run.ts';
+import { dryRunText } from '../../../src/cli/serve/dry-run-text.ts';
 import { configOf, withoutDirectory } from './directories.ts';
 
 it('lists the services and the settings that are not needed', async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
+import { worksCompletely } from '../../../src/agent/config/dry-run.ts';
+import { dryRunText } from '../../../src/cli/serve/dry-run-text.ts';
 import { configOf, withoutDirectory } from './directories.ts';
 
 const entries = [
