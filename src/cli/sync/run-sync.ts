@@ -18,6 +18,7 @@ import type { CommandIo } from '../terminal/command-io.ts';
 import { usageError } from '../terminal/exit-codes.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';
 import { exitWithParentFlag, parentEnded, watchStopSignals } from '../terminal/stop-signals.ts';
+import { FirstRound } from './first-round.ts';
 import { ProbeServer } from './probes.ts';
 
 /** The options that all syncs have. */
@@ -96,12 +97,17 @@ export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, mak
   const settings = checkedSettings(flags, kind);
   using probes = flags.probePort === undefined ? null : await ProbeServer.listen(flags.probePort);
   using client = await lastingClientFor(flags);
-  const write = (line: string) => io.write(io.isTerminal ? readableLine(line) : line);
+  using firstRound = new FirstRound(io);
+  const write = (line: string) => {
+    firstRound.hide();
+    io.write(io.isTerminal ? readableLine(line) : line);
+  };
   const logger = createLogger(flags.logLevel, { source: flags.source }, { write });
   const stopping = new AbortController();
   logger.info({ version, pid: process.pid, kind }, 'starting');
   const origin = makeOrigin({ client, log: logger, signal: stopping.signal }, settings);
   const runner = new SyncRunner(client.calls, origin, settings, logger);
+  runner.holder.subscribe((event) => firstRound.note(event));
   runner.holder.subscribe(loggingTo(logger));
   runner.holder.subscribe((event) => probes?.note(event));
   const signals = watchStopSignals(io.signals);
@@ -115,6 +121,7 @@ export async function runSync(flags: SyncFlags, io: CommandIo, kind: string, mak
     stopping.abort();
     await Promise.race([runner.stop(), signals.again]);
   }
+  firstRound.reportInterruption(logger);
 }
 
 /** The registry validates these values too, but only after the origin has been read. */

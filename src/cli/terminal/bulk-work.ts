@@ -17,7 +17,7 @@ export interface BulkWork<Item, Result> {
 /** With this many requests at a time, the registry stores many writes with each write to its disk. */
 export const parallelRequests = 32;
 
-const progressEveryMs = 1_000;
+export const progressEveryMs = 1_000;
 
 /**
  * Works on many items concurrently. A terminal shows the progress after a second. SIGINT and SIGTERM let the running items
