@@ -98,8 +98,7 @@ function parseYamlInput(text: string, source: string): readonly unknown[] {
     try {
       const read = (): unknown => document.toJS({ maxAliasCount: 10_000 });
       const value = read();
-      keepTypedDigits(document);
-      copyTextFields(read(), value);
+      if (keepTypedDigits(document)) copyTextFields(read(), value);
       return value;
     } catch (error) {
       throw invalid(`: ${errorText(error).replace(/:.*/s, '')}. Put a value that begins with * in single quotes`);

@@ -1,7 +1,8 @@
 import { completeTtl, defaultTtlPolicy } from '../../shared/model/lease-times.ts';
-import { parseRegistration, parseRegistrationBody } from '../../shared/model/validation/instance-requests.ts';
+import { parseRegistration } from '../../shared/model/validation/instance-requests.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import { maxTtlSeconds } from '../../shared/replicated/records.ts';
+import { readRegistrationBody } from '../../shared/replicated/validation/validation.ts';
 
 const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: maxTtlSeconds };
 
@@ -11,7 +12,7 @@ const widestPolicy = { ...defaultTtlPolicy, minimumSeconds: 0, maximumSeconds: m
  * @throws RegistryError that names the invalid field
  */
 export function validRegistration(input: unknown): Omit<Registration, 'ttl'> {
-  const { ttl = {}, ...body } = parseRegistrationBody(input);
+  const { ttl = {}, ...body } = readRegistrationBody(input);
   if (ttl.heartbeat_interval && ttl.unhealthy_after && ttl.remove_after) completeTtl(ttl, widestPolicy);
   return parseRegistration(body, defaultTtlPolicy, (name) => name);
 }

@@ -4,6 +4,12 @@
  */
 export const batchPaths = { native: '/agent/batch/native', consul: '/agent/batch/consul' } as const;
 
+/** The result for a service of Consul. It is empty if another request has removed the service again. */
+export interface StoredService {
+  readonly name?: string | undefined;
+  readonly lease_id?: number | undefined;
+}
+
 /** A member accepts a body of 64 KiB. */
 export const batchLimits = {
   maxItems: 100,

@@ -7,7 +7,7 @@ import { environmentIn } from '../../replicated/consul/meta.ts';
 import { endpointText } from '../../replicated/endpoints.ts';
 import type { Metadata } from '../../replicated/records.ts';
 import { checkInterface } from '../../replicated/validation/interfaces.ts';
-import { isTag, metadata as metadataSchema } from '../../replicated/validation/registration-schemas.ts';
+import { isName, isTag, metadata as metadataSchema } from '../../replicated/validation/registration-schemas.ts';
 import { sharedKey } from '../selector/reach.ts';
 import { maxIndexedValues } from '../validation/instance-requests.ts';
 import { nativeName } from './native-names.ts';
@@ -34,7 +34,9 @@ export function versionOf({ meta, tags }: Pick<ShownService, 'meta' | 'tags'>): 
   const inTags = tags
     .filter((tag) => tag.startsWith(versionTagPrefix))
     .map((tag) => tag.slice(versionTagPrefix.length));
-  return [meta.version, ...inTags].map((version) => semver.valid(version)).find((each) => each !== null) ?? '0.0.0';
+  // `semver` needs a slow exception to refuse a missing version.
+  const given = [meta.version, ...inTags].filter(Boolean);
+  return given.map((version) => semver.valid(version)).find((each) => each !== null) ?? '0.0.0';
 }
 
 export function namedPortsOf({ others }: Pick<ShownService, 'others'>): readonly NamedPort[] {
@@ -84,7 +86,7 @@ export function nativeTagsOf(tags: readonly string[]): readonly string[] {
 /** `Meta` has only texts, so it lists the names of the needed services with commas between them. */
 function dependenciesIn(text: string): string[] {
   const names = new Set(text.split(',').map((name) => nativeName(name.trim())));
-  const valid = [...names].filter((name) => metadataSchema.safeParse({ dependencies: [name] }).success);
+  const valid = [...names].filter(isName);
   return valid.slice(0, maxIndexedValues);
 }
 

@@ -29,6 +29,7 @@ import {
   leaderTokenProblem,
   maintenanceBody,
   maxDescriptionCharacters,
+  metadata as metadataSchema,
   registrationBody,
   resignationBody,
   targetBody,
@@ -168,7 +169,12 @@ export function checkSize(json: string, { compat }: Pick<Registration, 'compat'>
 /** Validates like `parseRegistrationBody`, but may return `input` itself instead of a copy. */
 export function readRegistrationBody(input: unknown): RegistrationBody {
   checkJson(input);
-  if (isPlainRegistration(input)) return input;
+  if (isPlainRegistration(input)) {
+    // The schema orders the keys of the metadata. A permanent instance keeps its lease only if its JSON text stays the same.
+    return input.permanent && input.metadata
+      ? ({ ...input, metadata: metadataSchema.parse(input.metadata) } as RegistrationBody)
+      : input;
+  }
   // The size is checked first, because the schema collects all mistakes, which can take over 100 ms for a long list.
   // Twice the limit is allowed here, because a record that a client sends back has more fields than are stored.
   checkSize(JSON.stringify(input) ?? '', {}, 2);
@@ -180,11 +186,13 @@ function isPlainRegistration(input: unknown): input is RegistrationBody {
   if (typeof input !== 'object' || input === null) return false;
   for (const key of Object.keys(input)) if (!plainFields.has(key)) return false;
   const body = input as Partial<Record<keyof RegistrationBody, unknown>>;
-  const { name, id, version, interfaces, metadata, ttl, lease_id } = body;
+  const { name, id, version, interfaces, metadata, ttl, lease_id, permanent, checks } = body;
   return (
     isName(name) &&
     (id === undefined || isInstanceId(id)) &&
     (lease_id === undefined || isLeaseId(lease_id)) &&
+    (permanent === undefined || permanent === true) &&
+    (checks === undefined || (Array.isArray(checks) && checks.length === 0)) &&
     typeof version === 'string' &&
     plainVersion.test(version) &&
     (metadata === undefined || hasOnly(metadata, isPlainMetadata)) &&
@@ -203,6 +211,8 @@ const plainFields: ReadonlySet<string> = new Set([
   'metadata',
   'ttl',
   'lease_id',
+  'permanent',
+  'checks',
 ] satisfies (keyof RegistrationBody)[]);
 
 /** Matches a version that has no pre-release or build suffix, and whose numbers are small enough for `semver`. */

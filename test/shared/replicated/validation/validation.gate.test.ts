@@ -330,6 +330,8 @@ test('a registration is accepted exactly when its schema accepts it, with the sa
     ],
     ttl: [undefined, {}, { remove_after: 90 }, { remove_after: '90' }, { remove: 1 }, null],
     lease_id: [undefined, 7, 0, -1, 1.5, '7', 2 ** 53, null],
+    permanent: [undefined, true, false, 'yes', null],
+    checks: [undefined, [], {}, [{}], null],
     other: [undefined, 1],
     status: [undefined, 'up'],
   };
@@ -352,6 +354,16 @@ test('a registration is accepted exactly when its schema accepts it, with the sa
     } else expect(() => parseRegistration(body, defaultTtlPolicy, () => 'made'), JSON.stringify(body)).toThrow();
   }
   expect(accepted).toBeGreaterThan(500);
+});
+
+test('a permanent registration has the same JSON text with and without the schema, so that it keeps its lease', () => {
+  const body = { name: 'db', id: 'a', version: '1.0.0', interfaces: { CLI: 'x' }, permanent: true };
+  const { metadata } = parseRegistration(
+    { ...body, metadata: { zone: 'b', owner: 'me', tags: ['a'] } },
+    defaultTtlPolicy,
+    String,
+  );
+  expect(Object.keys(metadata)).toEqual(['tags', 'owner', 'zone']);
 });
 
 describe('an address of a REST interface', () => {
