@@ -179,9 +179,13 @@ export const consulRows: TableOf = (fleet) => {
         interfaces: { TCP: `127.2.0.4:${9_000 + i}` },
       })),
     }),
-    'PUT /agent/batch/consul': http('PUT /v1/agent/batch/consul?agent=127.2.0.5', /^\[(true,?){100}\]/, {
-      body: hundred((i) => ({ ID: `applied-${i}`, Name: 'applied', Port: 9_000 + i, Meta: { round: '{n}' } })),
-    }),
+    'PUT /agent/batch/consul': http(
+      'PUT /v1/agent/batch/consul?agent=127.2.0.5',
+      /^\[(\{[^}]*"lease_id"[^}]*\},?){100}\]/,
+      {
+        body: hundred((i) => ({ ID: `applied-${i}`, Name: 'applied', Port: 9_000 + i, Meta: { round: '{n}' } })),
+      },
+    ),
     'GET /kv/*': get(`/kv/${keys[7]}`, only('key', keys.slice(7, 8))),
     'GET /kv/*, names of folders': get('/kv/app/?keys&separator=/', counting('folder', groupSize)),
     'GET /kv/*, ten keys': get('/kv/app/folder-000003/key-0000?recurse', counting('key', groupSize)),

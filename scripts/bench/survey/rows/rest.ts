@@ -106,6 +106,7 @@ export const restRows: TableOf = (fleet) => {
     'GET /dependencies': get('/dependencies', only('service', production)),
     'GET /catalog': get('/catalog?name=service-&limit=10', including('service', production.slice(0, 10 * groupSize))),
     'GET /catalog, all': get('/catalog?limit=10000', only('service', production)),
+    'GET /nodes': get('/nodes', /^\[/),
     'GET /overview': get('/overview', including('service', [failingService])),
     'GET /history': get('/history?limit=10', /"changing"/),
     'GET /history, of a service': get(`/history?service=${service}`, /"changes":/),

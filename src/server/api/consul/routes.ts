@@ -9,7 +9,7 @@ import {
   initialCoordinate,
   unknown,
 } from '../../../shared/consul/agent-api.ts';
-import { batchLimits, batchPaths } from '../../../shared/consul/apply-batches.ts';
+import { batchLimits, batchPaths, type StoredService } from '../../../shared/consul/apply-batches.ts';
 import { parseCatalogRegistration, parseCatalogRemoval } from '../../../shared/consul/catalog-requests.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../../shared/consul/definitions.ts';
 import { importPath, parseImportRequest } from '../../../shared/consul/import-requests.ts';
@@ -339,11 +339,14 @@ function bulkRoutes(options: CompatOptions): ServedRoute[] {
       }),
     ),
     bulk(batchPaths.consul, registerConsulService, (request) =>
-      runEach(request, async (body) => {
+      runEach(request, async (body): Promise<StoredService> => {
         const agent = resolveAgent(request, options);
         const service = parseService(body, agent, defaultAddressOf(request, options));
         await request.call.run(registerConsulService, { agent, service, keepsChecks: false });
-        return true;
+        // Only the lease shows whether the registration has changed anything.
+        const stored = await options.service.find(consulKey(agent, 'service', service.id), {});
+        const isOwn = stored?.registration.compat?.consul.name === service.name;
+        return isOwn ? { name: stored.registration.name, lease_id: stored.leaseId } : {};
       }),
     ),
   ];

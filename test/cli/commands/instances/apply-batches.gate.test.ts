@@ -1,3 +1,5 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { ClientRequest } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { Cluster, patientRequests } from '../../../harness/cluster.ts';
@@ -50,6 +52,20 @@ test("of many services of Consul's files, the first gets the id of a check", asy
     const { lines } = await applying(registry.url, services);
     expect(lines.map((line) => line.split(' ')[0])).toEqual(numbers.map((at) => (at === 90 ? 'rejected' : result)));
   }
+});
+
+test("unchanged services of Consul's files need no read of their own", async () => {
+  await using registry = await startTestRegistry();
+  const services = numbers.map((at) => ({ name: `web-${at}`, address: '192.0.2.1', port: 1_000 + at }));
+  await applying(registry.url, services);
+  const paths: string[] = [];
+  const note = (message: unknown) => paths.push((message as { request: ClientRequest }).request.path);
+  subscribe('http.client.request.start', note);
+  onTestFinished(() => void unsubscribe('http.client.request.start', note));
+  const { lines } = await applying(registry.url, services);
+  expect(lines.map((line) => line.split(' ')[0])).toEqual(numbers.map(() => 'unchanged'));
+  expect(paths).toContain('/v1/agent/batch/consul');
+  expect(paths.filter((path) => path.includes('/instances'))).toEqual([]);
 });
 
 test('a batch is refused if it is no short list, or comes through a host agent', async () => {
