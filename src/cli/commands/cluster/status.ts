@@ -179,7 +179,6 @@ function dataOf({ overview, sources, ageMs }: ServicesStatus): object {
 
 export function addStatusCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('status'))
-    .summary('show the members of the cluster and the services that need attention')
     .description(
       'Shows the members of the cluster, its leader, how far each member has replicated the log, the services and nodes that need ' +
         'attention, the size and lag of each peer region, and the size and age of each source. In JSON and YAML, the field "overview" has the services and nodes, and is null if they are unknown. Sends the request to ' +

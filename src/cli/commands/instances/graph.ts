@@ -20,7 +20,6 @@ const formats: readonly OutputFormat[] = ['tree', 'dot', 'json', 'mermaid', 'yam
 export function addGraphCommand(program: CommandWithHelp, io: CommandIo): void {
   addConnectionOptions(program.command('graph'), formats)
     .argument('[NAME]', 'show only this service and its direct and indirect dependencies')
-    .summary('show which services depend on each other')
     .description('Shows which services depend on each other, with their health, missing services and cycles.')
     .option('--dependents', 'show the services that depend on NAME instead')
     .option(

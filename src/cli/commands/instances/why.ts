@@ -28,7 +28,6 @@ export function addWhyCommand(program: CommandWithHelp, io: CommandIo): void {
   const command = program
     .command('why')
     .argument('<NAME>', 'name of the service')
-    .summary('explain why a service is down, or was down')
     .description(
       'Explains the current or latest outage of a service: when it began, the first evidence, a table of what changed ' +
         'shortly before and during the problem, and which services were affected. For a service with candidates, it also says which instance leads. ' +
