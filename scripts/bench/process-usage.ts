@@ -40,6 +40,12 @@ export async function cpuMsAtRest(pids: readonly number[]): Promise<number> {
   }
 }
 
+/** Returns the CPU time of this process, in milliseconds. */
+export function ownCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
+}
+
 /** Returns an empty text if the thread has ended. */
 function textOfThread(file: string): string {
   try {

@@ -49,6 +49,10 @@ export class Fleet {
   readonly ofService: readonly Seeded[];
   readonly critical: readonly Seeded[];
   readonly failingService: string;
+  /** The instances that depend on the chosen service. */
+  readonly dependents: readonly Seeded[];
+  /** This filter selects production if the fleet has other environments, which a list would include. */
+  readonly inProduction: { readonly environment?: 'production' };
   /** There are as many keys as instances, in ten folders. */
   readonly keys: readonly string[];
 
@@ -61,6 +65,8 @@ export class Fleet {
     this.ofService = this.sharing('service');
     this.critical = this.all.filter(({ isCritical }) => isCritical);
     this.failingService = this.critical[0]?.service ?? '';
+    this.dependents = this.production.filter(({ dependency }) => dependency === this.chosen.service);
+    this.inProduction = shape === 'environments' ? { environment: 'production' } : {};
     this.keys = this.all.map((_, number) => `app/${padded('folder', number % groupSize)}/${padded('key', number)}`);
   }
 

@@ -1,6 +1,7 @@
+import { setTimeout } from 'node:timers/promises';
 import { Agent } from 'undici';
 import { median } from '../percentiles.ts';
-import { cpuMsAtRest } from '../process-usage.ts';
+import { cpuMsAtRest, ownCpuMs } from '../process-usage.ts';
 import { check, type Round, type Row } from './row.ts';
 import { register } from './seeding.ts';
 import type { Target } from './target.ts';
@@ -21,6 +22,8 @@ const mostSamples = 21;
 /** A read is warmed up this often after each change, because a change takes longer than most reads. */
 const readsPerChange = 10;
 
+const roundLimitMs = 60_000;
+
 let rounds = 0;
 
 /**
@@ -34,7 +37,7 @@ export async function measure(target: Target, row: Row, budgetMs: number): Promi
   const usedMs = async () => (await cpuMsAtRest(pids)) + ownCpuMs();
   /** Runs one round. `send` stands for the row's own request, and returns the text of its response. */
   const play = async (send: (round: Round) => Promise<string>): Promise<void> => {
-    const round = { target, connections: others, n: ++rounds, made: '' };
+    const round = { target, at: target, connections: others, n: ++rounds, made: '' };
     const undoings: (() => Promise<unknown>)[] = [];
     const run = async (step: Row | undefined): Promise<string> => {
       if (!step) return '';
@@ -45,7 +48,7 @@ export async function measure(target: Target, row: Row, budgetMs: number): Promi
       undoings.unshift(async () => step.undo && check(step.undo, (await step.undo.send({ ...round, made })).text));
       return made;
     };
-    await run(row);
+    await Promise.race([run(row), failLate()]);
     for (const undo of undoings) await undo();
   };
   try {
@@ -69,14 +72,14 @@ export async function measure(target: Target, row: Row, budgetMs: number): Promi
   }
 }
 
+/** A stream that stays silent must not stop the survey. */
+async function failLate(): Promise<never> {
+  await setTimeout(roundLimitMs, undefined, { ref: false });
+  throw new Error(`The row got no response within ${roundLimitMs / 1_000} s.`);
+}
+
 async function warmUp(row: Row, round: Round): Promise<string> {
   const untilMs = performance.now() + readsPerChange;
   for (let i = 1; row.kind === 'read' && i < readsPerChange && performance.now() < untilMs; i++) await row.send(round);
   return (await row.send(round)).text;
-}
-
-/** Returns the CPU time of the survey's own process. */
-export function ownCpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
 }

@@ -7,6 +7,8 @@ import { fetchBytes, type HttpOptions, type Target } from './target.ts';
 /** One repetition of a row. */
 export interface Round {
   readonly target: Target;
+  /** Requests go to the target or to an agent in front of it. */
+  readonly at: Pick<Target, 'url' | 'dnsPort'>;
   /** Each row has connections of its own. */
   readonly connections: Agent;
   /** No other round at this target has the same number. Paths and bodies can contain it as `{n}`. */
@@ -66,7 +68,7 @@ export function http(line: string, expected: Expected, options: HttpOptions = {}
   const [method = '', path = ''] = line.split(' ');
   const send = async (round: Round) => {
     const filled = { ...options, body: fillJson(options.body, round) };
-    return { text: String(await fetchBytes(round.connections, method, round.target.url + fill(path, round), filled)) };
+    return { text: String(await fetchBytes(round.connections, method, round.at.url + fill(path, round), filled)) };
   };
   return { kind: method === 'GET' ? 'read' : 'write', send, expected };
 }
@@ -91,6 +93,7 @@ const patterns = {
   id: /instance-\d{6}/g,
   service: /service-\d{6}/g,
   address: /127\.1\.\d\d?\.\d+/g,
+  file: /file-\d+/g,
   key: /key-\d{6}/g,
   folder: /folder-\d{6}/g,
 } as const;

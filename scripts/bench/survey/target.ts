@@ -1,6 +1,8 @@
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Agent, request } from 'undici';
 import { type AtEnd, host, type Servers, startConsul, startManifest } from '../consul/servers.ts';
 import type { Fleet } from './fleet.ts';
@@ -23,7 +25,8 @@ export class Target {
   readonly atEnd: AtEnd;
   /** Rows can keep files here. */
   readonly directory = mkdtempSync(join(tmpdir(), 'manifest-survey-'));
-  #connections = new Agent();
+  readonly #connections = new Agent();
+  readonly #started = new Map<unknown, Promise<unknown>>();
 
   private constructor(fleet: Fleet, program: string, servers: Servers, otherAddress: string, atEnd: AtEnd) {
     this.fleet = fleet;
@@ -47,6 +50,23 @@ export class Target {
   static async ofConsul(fleet: Fleet, program: string, atEnd: AtEnd): Promise<Target> {
     const servers = await startConsul(program, atEnd, 1);
     return new Target(fleet, program, servers, `${host}:${servers.serfPorts[0]}`, atEnd);
+  }
+
+  /** The checkout whose build is measured. */
+  get checkout(): string {
+    return resolve(this.program, '../..');
+  }
+
+  /** Starts a client or an agent when the first row needs it, and returns the same one afterwards. */
+  once<T>(start: (target: Target) => Promise<T>): Promise<T> {
+    if (!this.#started.has(start)) this.#started.set(start, start(this));
+    return this.#started.get(start) as Promise<T>;
+  }
+
+  /** Kills a process when the survey leaves this target. */
+  own<Child extends ChildProcess>(child: Child): Child {
+    this.atEnd(() => child.kill('SIGKILL') && once(child, 'exit'));
+    return child;
   }
 
   /**

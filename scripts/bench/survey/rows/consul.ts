@@ -21,7 +21,7 @@ const put = (path: string, expected: Expected, body?: unknown): Row =>
 /** Both systems get the same preparation. */
 const prepared = (before: Row, row: Row): Row => shared(after(before, row));
 
-export const localService = {
+const localService = {
   ID: 'local-1',
   Name: 'local',
   Port: 9_000,
@@ -37,9 +37,9 @@ const localCheck = {
   Notes: '{n}',
 };
 const external = { Node: 'spare', Address: '127.2.0.1', Service: { Service: 'spare', Meta: { round: '{n}' } } };
-const hundred = <T>(itemOf: (i: number) => T): T[] => Array.from({ length: 100 }, (_, i) => itemOf(i));
+export const hundred = <T>(itemOf: (i: number) => T): T[] => Array.from({ length: 100 }, (_, i) => itemOf(i));
 
-const registerLocal = put('/agent/service/register', empty, localService);
+export const registerLocal = put('/agent/service/register', empty, localService);
 const registerCheck = prepared(registerLocal, put('/agent/check/register', empty, localCheck));
 export const registerExternal = put('/catalog/register', /true/, external);
 const writeKey = put('/kv/spare/key', /true/, 'value {n}');
@@ -117,7 +117,8 @@ export const consulRows: TableOf = (fleet) => {
     'GET /catalog/service/{name}': get(`/catalog/service/${service}?tag=fleet`, including('id', ofService)),
     'GET /catalog/service/*': 'It is the route with {name}, for names that contain a slash.',
     'GET /health/state/*, critical': get('/health/state/critical', only('id', critical)),
-    'GET /health/state/*, any': get('/health/state/any', including('id', critical)),
+    // Manifest shows a check for each node, which Consul's copy of the fleet lacks.
+    'GET /health/state/*, any': http('GET /v1/health/state/any', including('id', critical)),
     'GET /catalog/services': get('/catalog/services', only('service', production)),
     'GET /catalog/nodes': get('/catalog/nodes', only('address', production)),
     ...(fleet.hasNodes && {

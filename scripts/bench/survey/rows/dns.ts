@@ -22,7 +22,7 @@ export function dns(name: string, type: RecordType, expected: Expected): Row {
   const send = async (round: Round) => {
     const socket = createSocket('udp4');
     try {
-      socket.send(dnsQueryOf(fill(name, round), type), round.target.dnsPort, host);
+      socket.send(dnsQueryOf(fill(name, round), type), round.at.dnsPort, host);
       const [bytes] = await once(socket, 'message', { signal: AbortSignal.timeout(30_000) });
       const { questions: _asked, ...response } = decode(bytes);
       return { text: JSON.stringify(response) };
@@ -50,6 +50,7 @@ export const dnsRows: TableOf = ({ chosen, ofService, shape, hasNodes }) => {
     }),
     node: shared(dns(`${node}.node.consul`, 'A', own)),
     address: shared(dns(`${Buffer.from(address.split('.').map(Number)).toString('hex')}.addr.dc1.consul`, 'A', own)),
+    // The fleet has loopback addresses, and only those of nodes have names.
     reverse: hasNodes ? shared(dns(reversed, 'PTR', /"PTR".*\.(consul|manifest)"/)) : dns(reversed, 'PTR', /REFUSED/),
     zone: shared(dns('consul', 'SOA', /"SOA"/)),
     empty: dns('service.consul', 'A', /NOERROR/),

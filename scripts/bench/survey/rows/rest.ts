@@ -37,6 +37,26 @@ export const spare = {
 export const registerSpare = send('POST /services', /"lease_id":(\d+)/, spare);
 export const withSpare = (row: Row): Row => after(registerSpare, row);
 
+const drain = (path: string, draining: boolean): Row =>
+  send(`PATCH /${path}/maintenance`, new RegExp(`"draining":${draining}`), { draining });
+export const [undrainSpare, undrainNode] = [drain('services/native/native-1', false), drain('nodes/spare', false)];
+
+export const callReport = {
+  caller: { name: 'caller', id: 'caller-1' },
+  instances: [{ name: 'native', id: 'native-1', lease_id: '{number made}', calls: 10, failures: 0 }],
+};
+
+/** This service is the only one that an agent can find by its task. */
+const tool = {
+  name: 'invoices',
+  id: 'invoices-1',
+  version: '1.0.0',
+  interfaces: { MCP: 'http://127.2.0.8:9000/mcp' },
+  metadata: { description: 'Sends an invoice.' },
+};
+const toolPath = '/v0.1/servers/manifest%2Finvoices/versions';
+export const withTool = (row: Row): Row => after(send('POST /services', /"lease_id"/, tool), row);
+
 export const claim = { owner: 'survey', ttl: 60 };
 export const claimId = 'claim-number-{n}-of-the-survey';
 const claimPath = `/locks/job/claims/${claimId}`;
@@ -66,14 +86,15 @@ const inviteNodes = admin('POST /node-invitations', /"id":"(\w+)"/, { nodes: 'db
 export const changesMembers =
   'It changes the members of the cluster, and its cost is that of the transfer or the election.';
 export const needsTls = 'It needs a cluster with TLS, and happens once in the life of a machine.';
-const signsIn = 'Its cost is that of the OpenID provider, and it does not read the registry.';
+const servesFiles = 'It serves a file of the build, or redirects to one.';
+const onlyRefuses = 'It only refuses the request.';
+const signsIn = 'It needs an OpenID provider, and does not read the registry.';
 
 export const restRows: TableOf = (fleet) => {
-  const { chosen, ofService, production, all, critical, failingService } = fleet;
+  const { chosen, ofService, production, all, critical, failingService, dependents } = fleet;
   const { service, id, dependency = '' } = chosen;
   const ids = only('id', ofService);
-  const ofProduction = fleet.shape === 'environments' ? 'environment=production' : 'consistency=linearizable';
-  const dependents = production.filter((each) => each.dependency === service);
+  const ofProduction = new URLSearchParams(fleet.inProduction);
   const hasNativeIds = !fleet.hasNodes;
   // A service of an external node has no check that shows it to speak HTTP.
   const hasHttp = fleet.shape !== 'external';
@@ -109,13 +130,13 @@ export const restRows: TableOf = (fleet) => {
     'GET /nodes': get('/nodes', /^\[/),
     'GET /overview': get('/overview', including('service', [failingService])),
     'GET /history': get('/history?limit=10', /"changing"/),
-    'GET /history, of a service': get(`/history?service=${service}`, /"changes":/),
+    'GET /history, of a service': get(`/history?service=${service}`, only('service', [service, dependency])),
     'GET /why/{name}, healthy': get(`/why/${service}`, including('service', [service])),
     'GET /why/{name}, failing': get(`/why/${failingService}`, including('id', critical.slice(0, 1))),
     'GET /search': get(`/search?q=${service}`, including('service', [service])),
     'GET /search, an id': get(`/search?q=${id}`, including('id', [chosen])),
     'GET /search, nothing': get('/search?q=zebra', /^\[\]/),
-    'GET /capabilities': get('/capabilities?task=send+an+invoice', /^\[\]/),
+    'GET /capabilities': withTool(get('/capabilities?task=send+an+invoice', /"invoices-1"/)),
     'GET /sd/prometheus': get(
       '/sd/prometheus',
       hasHttp
@@ -144,8 +165,22 @@ export const restRows: TableOf = (fleet) => {
     'GET /metrics/services': get('/metrics/services', including('service', production)),
     'GET /snapshot': readingAll(shared(admin('GET /snapshot', /./), get('/snapshot', /./))),
     'GET /openapi.json': get('/openapi.json', /"openapi"/),
+    'GET /': servesFiles,
+    'GET /ui': servesFiles,
+    'GET /ui/*': servesFiles,
+    'GET /manual': servesFiles,
+    'GET /manual/*': servesFiles,
+    'GET /docs/*': servesFiles,
+    'GET /.well-known/oauth-protected-resource': signsIn,
+    'GET /.well-known/oauth-protected-resource/mcp': signsIn,
     'GET /docs': http('GET /docs', /<html/),
-    'GET /v0.1/servers': http('GET /v0.1/servers', /"servers":\[/),
+    'GET /v0.1/servers': withTool(http('GET /v0.1/servers', /"manifest\/invoices"/)),
+    'GET /v0.1/servers/{name}/versions': withTool(http(`GET ${toolPath}`, /"manifest\/invoices"/)),
+    'GET /v0.1/servers/{name}/versions/{version}': withTool(http(`GET ${toolPath}/latest`, /"manifest\/invoices"/)),
+    'POST /v0.1/publish': onlyRefuses,
+    'PUT /v0.1/servers/{name}/versions/{version}': onlyRefuses,
+    'DELETE /v0.1/servers/{name}/versions/{version}': onlyRefuses,
+    'POST /mcp': 'MCP has a table of its own.',
     'POST /services': registerSpare,
     ...(hasNativeIds && {
       'POST /services, unchanged': send('POST /services', only('id', all.slice(0, 1)), nativeBodyOf(all[0] ?? chosen)),
@@ -160,24 +195,13 @@ export const restRows: TableOf = (fleet) => {
       send('PATCH /services/native/native-1', /"2\.0\.0"/, { version: '2.0.0' }),
     ),
     'DELETE /services/{name}/{id}': withSpare(send('DELETE /services/native/native-1', empty)),
-    'PATCH /services/{name}/{id}/maintenance': after(
-      withSpare(send('PATCH /services/native/native-1/maintenance', /"draining":true/, { draining: true })),
-      send('PATCH /services/native/native-1/maintenance', /"draining":false/, { draining: false }),
-    ),
-    'PATCH /nodes/{node}/maintenance': after(
-      after(registerExternal, send('PATCH /nodes/spare/maintenance', /"draining":true/, { draining: true })),
-      send('PATCH /nodes/spare/maintenance', /"draining":false/, { draining: false }),
-    ),
+    'PATCH /services/{name}/{id}/maintenance': withSpare(undone(drain('services/native/native-1', true), undrainSpare)),
+    'PATCH /nodes/{node}/maintenance': after(registerExternal, undone(drain('nodes/spare', true), undrainNode)),
     'POST /services/{name}/{id}/resign': withSpare(
       send('POST /services/native/native-1/resign', /"resigned":false/, { leader_token: 1 }),
     ),
     'PUT /expectations/{name}': withSpare(send('PUT /expectations/native', /"count":1/, { count: 1 })),
-    'POST /call-reports': withSpare(
-      send('POST /call-reports', empty, {
-        caller: { name: 'caller', id: 'caller-1' },
-        instances: [{ name: 'native', id: 'native-1', lease_id: '{number made}', calls: 10, failures: 0 }],
-      }),
-    ),
+    'POST /call-reports': withSpare(send('POST /call-reports', empty, callReport)),
     'PUT /locks/{name}/claims/{id}': claimLock,
     'GET /locks/{name}/claims/{id}': after(claimLock, get(claimPath, /"held"/)),
     'PUT /locks/{name}/claims/{id}/heartbeat': after(claimLock, send(`PUT ${claimPath}/heartbeat`, /"held"/)),
