@@ -1,5 +1,4 @@
 import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import { isProbed } from '../../../shared/replicated/checks/checks.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
@@ -123,10 +122,11 @@ export function cameFirst(one: Loss, other: Loss): boolean {
   return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
 }
 
-/** A probed check notices a failure only at a later probe. So the instance can have failed as early as this. */
+/** A member or a host agent notices a failure only at a later probe. So the instance can have failed as early as this. */
 export function probedMsOf(loss: Loss): number {
   const check = loss.kind === 'check' ? failingCheckOf(loss.instance) : undefined;
-  const seconds = check && isProbed(check) ? check.interval * (check.failures_before_critical ?? 1) + check.timeout : 0;
+  const hasProbes = check !== undefined && check.type !== 'ttl';
+  const seconds = hasProbes ? check.interval * (check.failures_before_critical ?? 1) + check.timeout : 0;
   return earliestMsOf(loss) - seconds * 1_000;
 }
 
