@@ -14,6 +14,7 @@ import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../shared/model/history.ts';
 import { nodeCriticalSeconds } from '../../shared/model/nodes/node-times.ts';
 import type { WatchedRecord } from '../../shared/model/results.ts';
+import { readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Reply } from '../forward/member-connection.ts';
 import { parseObject } from '../json.ts';
@@ -161,11 +162,15 @@ function absentIn(reply: Reply | null, cutWallMs: number): Absent {
   for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);
   const recordsOf = (fits: (change: PastChange) => boolean) =>
     [...latest.values()].filter(fits).map(({ record }) => record);
+  // If the registry itself was down, no network was cut, and a source has a better reason to call an instance unhealthy.
+  const wasDown = changes.some(
+    ({ at, reason }) => Date.parse(at) > cutWallMs && readReason(reason)?.kind === 'registry-restarted',
+  );
   return {
     hasGap: Date.parse(searched_back_to) > cutWallMs,
     mentioned: changes.flatMap(({ record, before }) => [record, { ...record, ...before }]),
     silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
-    lastResorts: recordsOf(isLastResortAfter),
+    lastResorts: wasDown ? [] : recordsOf(isLastResortAfter),
     notUp: recordsOf(({ type, record }) => !isTakenAsUp(record) && type !== 'deregistered' && type !== 'expired'),
     drained: recordsOf(({ type, record }) => record.draining === true && type !== 'deregistered' && type !== 'expired'),
   };
