@@ -5,6 +5,7 @@ import { tools } from '../../src/server/api/mcp/tools.ts';
 import { mcpRegistryRoutes } from '../../src/server/api/mcp-registry/routes.ts';
 import { type Operation, operations } from '../../src/server/api/operations.ts';
 import type { ApiEndpoint } from '../../src/server/api/rest/contract/endpoint.ts';
+import { agentService } from '../../src/shared/replicated/nodes/nodes.ts';
 import { claimId, endpoints, messageFor, methods } from '../server/api/all-operations.ts';
 import { edns, queryOf } from '../server/api/dns/dns-member.ts';
 import { RawXdsStream } from '../server/api/xds/xds-client.ts';
@@ -70,7 +71,7 @@ function restRoute(endpoint: ApiEndpoint): Route {
     operation,
     entrances: isOfMembers ? ['member'] : entrances,
     filterHeader: id === 'listInstances' ? 'x-manifest-filtered' : undefined,
-    showsAllEnvironments: id === 'getInstance',
+    showsAllEnvironments: id === 'getInstance' || id === 'listNodes',
     probe(topic) {
       const { life, node } = topic;
       const required = { search: { q: life.colour }, findCapabilities: { task: 'invoices' } }[id];
@@ -88,10 +89,11 @@ function restRoute(endpoint: ApiEndpoint): Route {
         reportCalls: report,
       };
       const sent = bodies[id as keyof typeof bodies] ?? (body?.required ? body.example : undefined);
+      const implied = id === 'listNodes' ? agentService : undefined;
       return overHttp(
         { method, path: `${prefixes[0]}${path}?${new URLSearchParams(query)}`, body: sent },
         {
-          service: endpoint.path.startsWith('/services/{name}') ? life.name : query.service,
+          service: endpoint.path.startsWith('/services/{name}') ? life.name : (implied ?? query.service),
           asksForReport: 'cluster_events' in query || 'hash' in query,
         },
       );
