@@ -5,7 +5,7 @@ import { logFolder, snapshotFolder } from '../../consensus/storage/folders.ts';
 import { memberPath } from '../../consensus/storage/member-file.ts';
 import type { MemberPlace } from '../../member/backup/backup.ts';
 import type { Backup } from '../../member/backup/backup-files.ts';
-import { type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
+import { areDifferent, type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
 import { restoreFileIn } from '../../member/backup/restore-file.ts';
 import { isEveryInterface } from '../../server/config/addresses.ts';
 import { asWritten, configOf, type GivenOption, gatherOptions } from '../../server/config/given-options.ts';
@@ -175,10 +175,20 @@ export class RestoredMember {
     const lacksToken = origin?.hasToken && !stored['auth-token'] && !stored['auth-token-file'];
     if (this.#secrets.has('auth-token') || lacksToken) stored['auth-token-file'] = tokenFile;
     if (stored['auth-token-file']) delete stored['auth-token'];
+    // A later restore from the real cluster's folder must not take a trial's backup for the newest one.
+    if (!this.#given.has('backup-dir') && this.#isTrial(backup, stored)) delete stored['backup-dir'];
     // Paths are stored as absolute paths, because later starts can have another working directory.
     for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file', 'tls-cert', 'tls-key'])
       if (stored[name]) stored[name] = resolve(String(stored[name]));
     return { options: stored, warnings: await this.#moveDnsPort(stored, backup) };
+  }
+
+  /** A member with neither the name nor the secret of an old member runs beside the old cluster, and does not replace it. */
+  #isTrial({ origin, meta }: Backup, stored: Stored): boolean {
+    const oldIds = origin?.members?.map(({ id }) => id) ?? meta.membership.voters;
+    if (this.#file || oldIds.includes(String(stored['node-id']))) return false;
+    const given = fingerprintsOf(this.#secretsOf(secretFiles[0], stored), []).clusterSecrets;
+    return given.length === 0 || areDifferent(origin?.fingerprints?.clusterSecrets ?? [], given);
   }
 
   /** Writes the options and secrets, and returns the warnings for the operator. */
