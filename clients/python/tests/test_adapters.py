@@ -20,11 +20,11 @@ from typing import Any, Dict, List, NamedTuple, Set, Tuple
 from unittest import mock
 
 from support.http_libraries import adapter_of, connection_error_of, sender
+from support.library_case import LibraryCase, with_other_libraries
 
 from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.reporter import Reporter
 from chora_manifest_client.served_as import REFUSAL_HEADER, REFUSAL_STATUS, SERVED_AS_KEY, SERVICE_HEADER
-from chora_manifest_client.testing import TestRegistry
 
 
 class Seen(NamedTuple):
@@ -97,19 +97,9 @@ def certificate_for_billing() -> str:
     return file.name
 
 
-class Httpx(unittest.TestCase):
-    library = "httpx"
-
+class Httpx(LibraryCase):
     def setUp(self) -> None:
-        try:
-            adapter_of(self.library)
-        except ImportError as error:
-            if os.environ.get("MANIFEST_TEST_ALL_LIBRARIES"):
-                raise
-            self.skipTest(str(error))
-        self.registry = TestRegistry()
-        self.addCleanup(self.registry.stop)
-        self.client = self.registry.client()
+        super().setUp()
         self.seen: List[Seen] = []
         self.options: Dict[str, Any] = {}
         self.host, self.dead = self.serve(), self.bind()[1]
@@ -408,27 +398,12 @@ class Httpx(unittest.TestCase):
         self.assert_errors(self.call("second", "GET", "http://billing:81/x"), ValidationError)
         self.assertEqual([each.path for each in self.seen], ["away"] * 4)
 
-
-class AsyncHttpx(Httpx):
-    library = "httpx-async"
-
-
-class Httpx2(Httpx):
-    library = "httpx2"
-
-
-class AsyncHttpx2(Httpx):
-    library = "httpx2-async"
-
-
-class Requests(Httpx):
-    library = "requests"
-
-
-class Aiohttp(Httpx):
-    library = "aiohttp"
-
-    def test_a_response_with_other_private_fields_keeps_its_location(self) -> None:
+    def test_a_response_of_aiohttp_with_other_private_fields_keeps_its_location(self) -> None:
+        if self.library != "aiohttp":
+            self.skipTest("Only the adapter of aiohttp changes private fields.")
         response = SimpleNamespace(headers={"Location": "/x"})
         adapter_of(self.library)._set_location(response, "http://billing/x")
         self.assertEqual(vars(response), {"headers": {"Location": "/x"}})
+
+
+globals().update(with_other_libraries(Httpx))

@@ -18,6 +18,7 @@ from chora_manifest_client.by_name.witness import reporter_of
 from chora_manifest_client.errors import UnavailableError, ValidationError
 from chora_manifest_client.service_view import ServiceView
 from chora_manifest_client.testing import state
+from chora_manifest_client.testing.selection import Filter
 from chora_manifest_client.watch_events import GROUPED, WatchEvent
 
 PREVIEW = "pr-12-on-staging"
@@ -223,7 +224,7 @@ class ThroughAgent(WithRegistry):
         super().setUp()
         shown = state.State.with_claims
 
-        def told(own: state.State, found: Dict[str, Any], conditions: state.Filter) -> Dict[str, Any]:
+        def told(own: state.State, found: Dict[str, Any], conditions: Filter) -> Dict[str, Any]:
             is_reached = found["metadata"].get("environment") == "staging"
             return {**shown(own, found, conditions), **({} if is_reached else {"caller": "staging"})}
 

@@ -1,20 +1,18 @@
 """Calls by name without a time limit meet an instance that does not respond, with each HTTP library that is installed."""
 
 import asyncio
-import os
 import queue
 import threading
-import unittest
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Awaitable, Callable, List
 from unittest import mock
 
-from support.http_libraries import Send, adapter_of, sender
+from support.http_libraries import Send, sender
+from support.library_case import LibraryCase, with_other_libraries
 
 from chora_manifest_client.by_name import waits
 from chora_manifest_client.by_name.called_services import CalledServices
-from chora_manifest_client.testing import TestRegistry
 
 FROM_HOLDING, FROM_OTHER = 200, 203
 PATIENCE_SECONDS = 30
@@ -42,19 +40,9 @@ class Server(ThreadingHTTPServer):
         """The callers break connections on purpose."""
 
 
-class Httpx(unittest.TestCase):
-    library = "httpx"
-
+class Httpx(LibraryCase):
     def setUp(self) -> None:
-        try:
-            adapter_of(self.library)
-        except ImportError as error:
-            if os.environ.get("MANIFEST_TEST_ALL_LIBRARIES"):
-                raise
-            self.skipTest(str(error))
-        self.registry = TestRegistry()
-        self.addCleanup(self.registry.stop)
-        self.client = self.registry.client()
+        super().setUp()
         self.server: Any = Server(("127.0.0.1", 0), Instance)
         self.server.held, self.server.thawed = queue.Queue(), threading.Event()
         threading.Thread(target=self.server.serve_forever, args=(0.005,), daemon=True).start()
@@ -150,21 +138,4 @@ class Httpx(unittest.TestCase):
         self.assertEqual(self.call(["GET"], disturb), [FROM_HOLDING])
 
 
-class AsyncHttpx(Httpx):
-    library = "httpx-async"
-
-
-class Httpx2(Httpx):
-    library = "httpx2"
-
-
-class AsyncHttpx2(Httpx):
-    library = "httpx2-async"
-
-
-class Requests(Httpx):
-    library = "requests"
-
-
-class Aiohttp(Httpx):
-    library = "aiohttp"
+globals().update(with_other_libraries(Httpx))

@@ -15,6 +15,7 @@ from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError,
 from chora_manifest_client.own_environment import checked_environment
 from chora_manifest_client.served_as import mark_of, served_as
 from chora_manifest_client.testing import state
+from chora_manifest_client.testing.validation import RECORD_FIELDS
 
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/environment-cases.json"
 
@@ -38,7 +39,7 @@ class OwnEnvironment(unittest.TestCase):
         self.registry.list_instance("web", id, metadata=metadata, **place)
 
     # The test registry is one region, and would drop the fields of a copy.
-    @mock.patch.object(state, "_FIELDS", (*state._FIELDS, "datacenter", "distance"))
+    @mock.patch.object(state, "RECORD_FIELDS", (*RECORD_FIELDS, "datacenter", "distance"))
     def test_uses_the_same_instances_as_the_typescript_client(self) -> None:
         for case in json.loads(CASES.read_text()):
             self.setUp()

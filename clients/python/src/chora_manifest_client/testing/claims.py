@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import Callable, Dict, List, Optional, Tuple
 
-Record = Dict[str, Any]
+from .record_types import Record
+
 
 #: The name of a lock and its environment, which is empty if the lock has none.
 LockKey = Tuple[str, str]

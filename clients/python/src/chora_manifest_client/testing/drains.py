@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from operator import itemgetter
-from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
+from typing import Any, Callable, List, Mapping, Optional, Sequence
 
-Record = Dict[str, Any]
+from .record_types import Record
+
 
 MAX_MIN_UP = 1_000_000_000
 _MAX_IN_DETAILS = 10

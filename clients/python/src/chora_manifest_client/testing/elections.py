@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import Any, Callable, Dict, Iterable, List, Optional, Tuple
+from typing import Callable, Dict, Iterable, List, Optional, Tuple
 
-Record = Dict[str, Any]
+from .record_types import Record
+
 
 #: The name of a service and the environment of an election.
 Group = Tuple[str, str]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from typing import Any, Callable, Dict, List, Optional, Set, Tuple, cast
+from typing import Callable, Dict, List, Optional, Set, Tuple, cast
 
 from ..environment_names import ENVIRONMENTS, base_of
 from ..reach import placed_of
 from ..records import ServiceRecord
+from .record_types import Record
 
-Record = Dict[str, Any]
 
 _HOUR_SECONDS = 3_600
 _WEEK_SECONDS = 7 * 24 * _HOUR_SECONDS

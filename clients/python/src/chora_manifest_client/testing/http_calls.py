@@ -10,7 +10,7 @@ from typing import Any, Dict, Iterator, List, Mapping, Optional, Sequence
 
 from ..environment_names import environment_problem, is_environment, long_name
 from .json_body import parse_json
-from .state import Rejection, invalid
+from .rejections import Rejection, invalid
 
 Query = Mapping[str, List[str]]
 

@@ -7,7 +7,7 @@ import math
 import re
 from typing import Any, List, NoReturn
 
-from .state import Rejection, invalid
+from .rejections import Rejection, invalid
 
 _MAX_DEPTH = 32
 _SURROGATE = re.compile("[\ud800-\udfff]")

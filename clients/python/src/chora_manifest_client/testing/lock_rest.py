@@ -10,7 +10,10 @@ from .. import clock
 from ..environment_names import environment_problem, is_environment, with_long_names
 from .claims import Claim
 from .http_calls import Call, Reply, choice_in, environment_in, number_in, one_in, refuse_unknown, wait_seconds_in
-from .state import Record, Rejection, State, invalid, valid_name
+from .record_types import Record
+from .rejections import Rejection, invalid
+from .state import State
+from .validation import valid_name
 
 _CLAIM_ID = re.compile(r"[A-Za-z0-9_-]{16,64}")
 _CURSOR = re.compile(r"([a-z0-9-]{1,64}\.[a-z]{0,16})?")

@@ -7,7 +7,7 @@ from typing import Dict, List, Mapping, Optional, Sequence
 
 from ..environment_names import base_of
 from .elections import election_of
-from .state import Record
+from .record_types import Record
 
 #: An address that has a host and a port, or a scheme that implies the port.
 _ENDPOINT = re.compile(

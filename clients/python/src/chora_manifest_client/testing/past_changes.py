@@ -7,7 +7,9 @@ import math
 from datetime import datetime
 from typing import Any, Dict, List, Optional, Sequence, Set, Tuple
 
-from .state import Event, Filter, Record, State, concerns, shown, time_text
+from .record_types import Record, time_text
+from .selection import Event, Filter, concerns, shown
+from .state import State
 
 _MAX_GAP_SECONDS = 60
 _MAX_INTERVALS = 240

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Optional
 
-from .state import Rejection, invalid
+from .rejections import Rejection, invalid
 
 #: These values include the local region. ``dc1`` is the default name of a cluster.
 _WITH_LOCAL = (None, "local", "*", "all", "nearest", "dc1")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import List, Mapping, Optional, Sequence, Tuple
 
-from .state import Record
+from .record_types import Record
 
 _KINDS = ("service", "tag", "owner", "region", "instance")
 

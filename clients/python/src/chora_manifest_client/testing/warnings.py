@@ -9,7 +9,7 @@ from typing import Any, List, Mapping, Optional
 
 from .addresses import address_problems
 from .drains import min_up_of
-from .state import Record
+from .record_types import Record
 
 _INTERFACE_TYPES = ("REST", "gRPC", "CLI", "MCP", "Native")
 _METADATA_KEYS = ("description", "dependencies", "tags", "environment", "region", "owner")

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Dict, Iterator, List, Optional, Tuple
 
 from .. import clock
-from .state import PROGRESS_SECONDS, Filter, Record, State, concerns, shown
+from .record_types import Record
+from .selection import Filter, concerns, shown
+from .state import PROGRESS_SECONDS, State
 
 #: The type, the id and the data of an event.
 Sent = Tuple[str, Optional[int], Record]
