@@ -12,6 +12,7 @@ export async function listen(onRequest: (stream: Stream, head: RequestHead) => S
     sockets.add(socket);
     const flush = () => {
       for (let bytes = connection.takeOutput(); bytes; bytes = connection.takeOutput()) socket.write(bytes);
+      if (connection.isOver) socket.end();
     };
     const connection = new ServerConnection(testOptions, { onRequest, onOutput: () => setImmediate(flush) });
     socket.on('data', (bytes) => connection.receive(bytes));
