@@ -127,11 +127,6 @@ export class Scheduler {
     return new Promise((resolve) => this.later(lane, client, resolve));
   }
 
-  /** @deprecated Call `waitInLane`. */
-  turn(lane: Lane, client = ''): Promise<void> {
-    return this.waitInLane(lane, client);
-  }
-
   /**
    * Resolves in a later iteration of the event loop, when the next slice of long work may run.
    * @throws Error that `requester.check` throws
