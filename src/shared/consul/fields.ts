@@ -121,7 +121,8 @@ export class Fields {
   #get<T>(name: string, zero: T, type: string, isValid: (value: unknown) => boolean): T {
     const value = this.#values.get(plain(name)) ?? zero;
     if (isValid(value)) return value as T;
-    throw invalid(`${this.#path}${name} must be ${type}.`);
+    const isQuoted = typeof value === 'string' && /^(-?\d{1,15}|true|false)$/.test(value) && isValid(JSON.parse(value));
+    throw invalid(`${this.#path}${name} must be ${type}${isQuoted ? ', without quotes' : ''}.`);
   }
 }
 

@@ -114,6 +114,18 @@ it.each([
   await expect(configOf({ [name]: utf16 })).rejects.toThrow(`${name}: the file is not UTF-8; save it as UTF-8`);
 });
 
+it('removes the spaces around the name of the node, as Consul does', async () => {
+  expect((await configOf({ 'a.json': '{"node_name": " host-1 "}' })).nodeName).toBe('host-1');
+});
+
+it.each([
+  ['"port": "80"', 'Port must be a whole number from 0 to 65535, without quotes.'],
+  ['"port": "http"', 'Port must be a whole number from 0 to 65535.'],
+  ['"enable_tag_override": "true"', 'must be true or false, without quotes.'],
+])('names the cause of the wrong type in %s', async (field, message) => {
+  await expect(configOf({ 'a.json': `{"service": {"name": "web", ${field}}}` })).rejects.toThrow(message);
+});
+
 it('skips stray files, follows symbolic links, and reads a file only once', async () => {
   const stray = ['consul.env', 'a.json~', 'a.hcl.dpkg-old', '.a.hcl.swp', '#a.hcl#', '._a.json', 'B.JSON'];
   const directory = directoryWith({

@@ -1,6 +1,16 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -185,7 +195,7 @@ test.skipIf(process.platform === 'win32')('no instance expires while a member st
   expect((await call(url, 'PUT', '/v1/services/shop/one/heartbeat')).status).toBe(204);
 });
 
-test('dev finds its leader if the members are secured, and prints a command that works', async () => {
+test('dev limits the arenas of secured members, finds their leader, and prints a command that works', async () => {
   // `dev` also uses the ports up to 3 above its base port.
   const [port = 0] = await freePorts(4);
   const place = { cwd: directory, env: { ...noInstallation, PATH: process.env.PATH ?? '' } };
@@ -205,4 +215,8 @@ test('dev finds its leader if the members are secured, and prints a command that
   expect(`${execFileSync(process.execPath, [fastProgram(), ...`${command}`.split(' ')], place)}`).toContain(
     'manifest-node-1',
   );
+  if (process.platform !== 'linux') return;
+  const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'latin1').trim().split(' ');
+  const member = children.find((id) => readFileSync(`/proc/${id}/cmdline`, 'latin1').includes('\0serve\0'));
+  expect(readFileSync(`/proc/${member}/environ`, 'latin1').split('\0')).toContain('MALLOC_ARENA_MAX=2');
 });

@@ -138,7 +138,9 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     third.write('invitation', (await succeeds(first, found)).out);
     await fails(third, `${asNobody} ${joins[1]} --host ${network}3`, 'does not accept the invitation');
     const join = `${asNobody} chora-manifest setup --invitation-file invitation --host ${network}3`;
-    third.start(`${asNobody} ${(await succeeds(third, join)).out}`);
+    const { out: startCommand } = await succeeds(third, join);
+    expect(startCommand).toContain('env MALLOC_ARENA_MAX=2 ');
+    third.start(`${asNobody} ${startCommand}`);
     await until('three voters', async () => JSON.parse(await admin('status -o json')).failures_tolerated === 1);
     expect((await succeeds(first, found)).out).toBe('');
   });

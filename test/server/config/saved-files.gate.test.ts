@@ -50,6 +50,7 @@ describe('a config file', () => {
     ['# nothing\n', 'only comments'],
     ['{\n"join": true\n"auth-token": "hush"}', 'look for missing quotes and commas (line 3, column 1)'],
     ['{"auth-token": "hush",\n}', 'remove the comma before the closing bracket (line 2, column 1)'],
+    ['```json\n{}\n```\n', 'the fence of a Markdown code block'],
     ['// hush\n{}', 'JSON has no comments (line 1, column 1)'],
     ['{“auth-token”: “hush”}', 'straight double quotes'],
     [`{"peers": ${'['.repeat(100)}${'{"a":['.repeat(400)}`, 'nested too deeply'],

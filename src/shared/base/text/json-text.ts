@@ -58,6 +58,7 @@ function causeAt(text: string, position: number, code: string): string {
   const [before, rest] = [text.slice(0, position).trimEnd(), text.slice(position)];
   if (/Escape|Unicode/.test(code)) return 'write each backslash twice';
   if (rest === '' || code === 'UnexpectedEndOfString') return 'look for a missing bracket or quote at its end';
+  if (rest.startsWith('```')) return 'this line is the fence of a Markdown code block; remove the lines with ```';
   if (/^(\/[/*]|#)/.test(rest)) return 'JSON has no comments';
   if (/^[}\]]/.test(rest) && before.endsWith(',')) return 'remove the comma before the closing bracket';
   if (/^['“”„‘’]/.test(rest)) return 'use straight double quotes';
