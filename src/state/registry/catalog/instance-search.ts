@@ -13,6 +13,7 @@ import {
 } from '../../../shared/replicated/queries/visible-filter.ts';
 import type { QueryableStatus } from '../../../shared/replicated/records.ts';
 import type { ListedService } from './listed-service.ts';
+import type { OwnValues } from './own-values.ts';
 import { Page, type Selection } from './page.ts';
 import type { Postings } from './postings.ts';
 import type { RowReader } from './rows.ts';
@@ -24,6 +25,7 @@ import type { ValueIndexes } from './value-indexes.ts';
 interface Searched extends ListedServices {
   readonly size: number;
   readonly rows: RowReader;
+  readonly ownValues: OwnValues;
   readonly hasFurtherEnvironments: boolean;
   slotOfLease(leaseId: number): number | undefined;
 }
@@ -83,14 +85,16 @@ export class InstanceSearch {
 
   /** Returns the slots of the candidates from the narrowest index; `null` if no index narrows them to at most `most`. */
   #fewCandidates(filter: InstanceFilter, most: number): number[] | null {
-    const { status, instance_id } = filter;
-    if (instance_id !== undefined) {
-      return [...this.inOrder(filter)].flatMap((service) => service.slotOf(instance_id) ?? []);
-    }
+    const { status, instance_id, services } = filter;
+    // A search in named services reads few rows anyway.
+    const byOwnValue = services === undefined ? this.#catalog.ownValues.candidatesFor(filter) : null;
+    if (instance_id !== undefined)
+      return byOwnValue ?? [...this.inOrder(filter)].flatMap((service) => service.slotOf(instance_id) ?? []);
     const byValue = this.#byValue.narrowest(filter);
     const byStatus = status === undefined || status === 'serving' ? null : this.#byStatus[status].members;
     const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
     const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
+    if (byOwnValue && byOwnValue.length <= Math.min(most, size, this.#maxCandidates)) return byOwnValue;
     if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
     const slots: number[] = [];
     for (const leaseIds of lists)

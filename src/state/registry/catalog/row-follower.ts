@@ -25,6 +25,12 @@ export class RowFollower {
     this.#outdated = Array.from({ length: rows.slots }, (_, at) => rows.slots - 1 - at);
   }
 
+  /** The number of rows that `catchUp` would visit. */
+  get backlog(): number {
+    this.#collect();
+    return this.#outdated.length;
+  }
+
   /** Visits the rows that have changed before the call, in slices. Little is then left to `catchUp`. */
   *preparing(): Sliced<void> {
     this.#collect();

@@ -39,6 +39,11 @@ export class RowIndex {
     );
   }
 
+  /** See `RowFollower.backlog`. */
+  get backlog(): number {
+    return this.#follower.backlog;
+  }
+
   /** Call this before you read the index, because a read does the remaining work without a pause. */
   preparing(): Sliced<void> {
     return this.#follower.preparing();

@@ -477,7 +477,7 @@ describe('a catalog of thousands', () => {
     if (first) world.remove(first);
     world.add(listed('svc-3', 'late', 101));
     // A search that came first has done it.
-    world.select({ metadata: { shard: '1' } }, 10, 0);
+    world.select({ status: 'serving' }, 10, 0);
     expect([...world.tidying()]).toEqual([]);
   });
 
