@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { hostGeo } from '../projections/views/hosted-geo.ts';
+import { hostGeo, reportGeo } from '../projections/views/hosted-geo.ts';
 import { useVirtualTime } from '../virtual-time.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 import { startWith } from './registry.ts';
@@ -21,5 +21,13 @@ describeInBrowser('a program that takes a new id at each start', () => {
     await expectOn('services/geo', '1 of 2 instances is serving', '1 now, 2 at the peak');
     expect(await page.locator('.service-instances [aria-expanded]').count()).toBe(4);
     await expectOn('graph', 'partly down, 1 of 2 serving');
+  });
+
+  it('adds no earlier id to the size of its service in the timeline', async () => {
+    await using registry = await startWith([]);
+    for (const [start, port] of [81, 81, 82, 83].entries()) await reportGeo(registry.url, start, port, 'passing');
+    for (const start of [2, 3]) await reportGeo(registry.url, start, 80 + start, 'passing', { colour: 'blue' });
+    await using page = await openUi(registry.url, { path: '/timeline?service=geo' });
+    await expect.poll(() => page.locator('.change .what').first().textContent()).toMatch(/^(geo )?2 instances/);
   });
 });

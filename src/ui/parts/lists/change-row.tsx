@@ -99,11 +99,12 @@ function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>
 
 /**
  * Returns "5 instances", or "5 of 8 instances" if the service has other instances that did not change. The history has only
- * the sum of all environments, so a page about one of them omits it.
+ * the sum of all environments, so a page about one of them omits it. The sum counts ids, of which a permanent
+ * process can have several.
  */
-function instancesOf({ type, instances, service_instances: all }: PastChange): string {
+function instancesOf({ type, record, instances, service_instances: all }: PastChange): string {
   const isPart = (type === 'updated' || type === 'status') && all !== null && all > instances;
-  return isPart && !inEnvironment.value
+  return isPart && !inEnvironment.value && !record.permanent
     ? `${count(instances)} of ${count(all)} instances`
     : counted(instances, 'instance');
 }
