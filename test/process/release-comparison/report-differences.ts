@@ -20,6 +20,14 @@ function hasSameVerdicts({ title, request, responses }: Difference): boolean {
   return differencesOf({ title, request, path: '', released, built }, () => false).every((each) => each.isAddedField);
 }
 
+function hasMoreMissing({ responses }: Difference): boolean {
+  const countIn = (response: unknown): number =>
+    verdictsIn(response)
+      .flat()
+      .filter((verdict) => isRecord(verdict) && verdict.state === 'missing').length;
+  return countIn(responses?.built) > countIn(responses?.released);
+}
+
 const isOmitted = ({ built }: Difference): boolean => built === undefined;
 
 const isFewer = ({ released, built }: Difference): boolean =>
@@ -36,7 +44,7 @@ export const reportDifferences: readonly Pattern[] = [
     reason: 'A report names its environment, and the overview lists all environments.',
   },
   {
-    title: /overview|dependen(cies|ts)$|^MCP (cluster_status|list_changes|what_breaks)$/i,
+    title: /overview|dependen(cies|ts)$|^MCP (cluster_status|list_changes|what_breaks|get_service|list_services)$/i,
     path: /./,
     when: ({ responses }) => /Unknown (parameter|argument) environment\./.test(JSON.stringify(responses?.released)),
     reason: 'The release refused `environment` in these reports.',
@@ -52,6 +60,12 @@ export const reportDifferences: readonly Pattern[] = [
     path: /^body\.manifest_service_(instances|verdict)\{/,
     when: (each) => isOmitted(each) && (each.released === '0' || each.path.includes('state="stopped"')),
     reason: 'The release kept the series of a stopped service only if the service still ran in another environment.',
+    needsEnvironments: true,
+  },
+  {
+    path: /\.(verdict\.|problems(\[|_total$)|services_missing$)/,
+    when: hasMoreMissing,
+    reason: 'The release raised no alarm if a dependency ran only in an environment that its dependent does not reach.',
     needsEnvironments: true,
   },
   {
