@@ -6,7 +6,8 @@ import type { ClusterStatus } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { maxWaitMs, type StatusView, survey, viewOf } from './member-views.ts';
-import { callAsOperator, type OperatorFlags } from './operator-call.ts';
+import { callAsOperator } from './operator-call.ts';
+import type { OperatorFlags } from './operator-options.ts';
 
 export interface MemberDrainFlags extends OperatorFlags {
   readonly undo?: boolean;

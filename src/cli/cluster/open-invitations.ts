@@ -3,7 +3,8 @@ import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes, usageError } from '../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, printable, renderData, renderTable } from '../terminal/output.ts';
 import { maxWaitMs, survey, viewsOf } from './member-views.ts';
-import { askAsOperator, callAsOperator, type OperatorFlags } from './operator-call.ts';
+import { askAsOperator, callAsOperator } from './operator-call.ts';
+import type { OperatorFlags } from './operator-options.ts';
 
 type Row = InvitationRecord & { readonly member: string };
 

@@ -14,39 +14,17 @@ import { adminTokenOf, tokenPrefix } from '../../server/api/access/secrets.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { httpClient } from '../options/command-transport.ts';
 import type { MemberFlags } from '../options/config-option.ts';
-import {
-  type AddressFlags,
-  addAddressOptions,
-  givenTokenOf,
-  membersIn,
-  readCa,
-} from '../options/connection-options.ts';
+import { givenTokenOf, membersIn, readCa } from '../options/connection-options.ts';
 import { optionsOfMembers } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import type { CommandWithHelp } from '../terminal/help.ts';
 import { viewAsOperator } from './member-views.ts';
+import type { OperatorFlags } from './operator-options.ts';
 
 /** The time limit until a response begins. A backup can take longer to arrive completely. */
 const responseMs = 30_000;
 
 /** A member that does not respond within this time is asked last, so that a lost member cannot delay its own removal. */
 const aliveMs = 2_000;
-
-/** `hasTokenFlag` is not an option. It is true if the token came from a flag, and not from an environment variable. */
-export type OperatorFlags = AddressFlags & { readonly hasTokenFlag?: boolean };
-
-/**
- * Adds the connection options of an admin command, which needs the cluster secret or a token with the right `admin`.
- */
-export function addOperatorOptions(command: CommandWithHelp, needsAddress = () => true): CommandWithHelp {
-  command.setOptionValue('isForOperators', true);
-  return addAddressOptions(command, needsAddress).hook('preAction', (hooked) => {
-    hooked.setOptionValue(
-      'hasTokenFlag',
-      hooked.getOptionValueSource(hooked.opts().token ? 'token' : 'tokenFile') === 'cli',
-    );
-  });
-}
 
 /**
  * Sends an admin request to one member after another, and returns the body of the first successful response.

@@ -1,5 +1,6 @@
 import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit-service.ts';
-import { addOperatorOptions, askAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { askAsOperator } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, type OperatorFlags } from '../../cluster/operator-options.ts';
 import { parseWholeNumber } from '../../options/flag-values.ts';
 import { parseTimeMs, timeExamples } from '../../options/points-in-time.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

@@ -26,13 +26,8 @@ import {
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { listInvitations, revokeInvitation } from '../../cluster/open-invitations.ts';
-import {
-  addOperatorOptions,
-  askAsOperator,
-  callAsOperator,
-  type OperatorFlags,
-  operatorTokensOf,
-} from '../../cluster/operator-call.ts';
+import { askAsOperator, callAsOperator, operatorTokensOf } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, type OperatorFlags } from '../../cluster/operator-options.ts';
 import { addSecretOptions } from '../../options/config-option.ts';
 import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';

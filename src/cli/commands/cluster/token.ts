@@ -13,7 +13,8 @@ import {
   tokenName,
   tokenUpdate,
 } from '../../../shared/replicated/validation/token-request.ts';
-import { addOperatorOptions, askAsOperator, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { askAsOperator, callAsOperator } from '../../cluster/operator-call.ts';
+import { addOperatorOptions, type OperatorFlags } from '../../cluster/operator-options.ts';
 import { collect, parseDurationMs } from '../../options/flag-values.ts';
 import { addRightOptions, itemsIn, type RightFlags, rightsIn, warnOfWriteToAll } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
