@@ -1,11 +1,11 @@
 import protobuf from 'protobufjs';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
+import { findDifferences } from '../../scripts/docs/shapes/message-differences.ts';
 import { pairFields, schemaOfMessage } from '../../scripts/docs/shapes/message-pairs.ts';
 import { count, timestamp } from '../../src/server/api/rest/contract/fields.ts';
 import { messageOf } from '../../src/shared/grpc-messages/protocol.ts';
 import { schema } from '../../src/shared/grpc-messages/schema.ts';
-import { findDifferences } from './message-differences.ts';
 
 /** Released messages cannot change, so these differences stay. Add none. */
 const acceptedDifferences = [

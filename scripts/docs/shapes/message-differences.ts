@@ -1,8 +1,8 @@
 import protobuf from 'protobufjs';
 import { z } from 'zod';
-import { canBeUnset, type FieldPair } from '../../scripts/docs/shapes/message-pairs.ts';
-import { entryOf, isWholeNumber, type Value } from '../../scripts/docs/shapes/schema-walk.ts';
-import { codecOf } from '../../src/shared/grpc-messages/plain-messages.ts';
+import { codecOf } from '../../../src/shared/grpc-messages/plain-messages.ts';
+import { canBeUnset, type FieldPair } from './message-pairs.ts';
+import { entryOf, isWholeNumber, type Value } from './schema-walk.ts';
 
 /** Returns a sentence for each way in which a message and its schema disagree. */
 export function findDifferences(pairs: readonly FieldPair[]): string[] {
