@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isIPv4, isIPv6 } from 'node:net';
 import { endianness } from 'node:os';
+import { shortenIpv6 } from '../../shared/base/parse-url.ts';
 
 /** Docker and Podman give their bridges these names. Another bridge, such as `br0`, can lead to other machines. */
 const engineBridge = /^(docker0|docker_gwbridge|br-[\da-f]{12}|(cni-)?podman\d+)$/;
@@ -48,7 +49,7 @@ function ipv4RoutesTo(address: string, rows: readonly string[][]): Route[] {
 }
 
 function ipv6RoutesTo(address: string, rows: readonly string[][]): Route[] {
-  const canonical = new URL(`http://[${address}]`).hostname.slice(1, -1);
+  const canonical = shortenIpv6(address);
   const [head = '', tail = ''] = canonical.split('::').map((part) => part.replace(/\w+:?/g, fourDigits));
   const bits = BigInt(`0x${head.padEnd(32 - tail.length, '0')}${tail}`);
   return rows.flatMap(([network = '', hexLength, , , gateway = '', metric, , , , device = '']) => {

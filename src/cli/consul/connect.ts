@@ -4,6 +4,7 @@ import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
 import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
+import { decodePemText } from '../../shared/base/text/pem-text.ts';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
 import { ConsulClient, type ConsulTls } from '../../sync/consul/consul-client.ts';
 import { httpClient } from '../options/command-transport.ts';
@@ -38,10 +39,10 @@ function tlsOfVariables(): ConsulTls {
     const path = process.env[variable];
     return path ? orUsageError(`${variable} cannot be read: `, () => contentOf(path)) : undefined;
   };
-  const textOf = (file: string) => readFileSync(file, 'utf8');
+  const textOf = (file: string) => decodePemText(readFileSync(file));
   const textsIn = (folder: string) => {
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name));
-    return files.filter((file) => statSync(file).isFile()).map(textOf);
+    return files.filter((file) => statSync(file).isFile()).map((file) => readFileSync(file, 'utf8'));
   };
   const ca = read('CONSUL_CACERT', textOf) ?? read('CONSUL_CAPATH', textsIn)?.join('\n');
   const [cert, key] = [read('CONSUL_CLIENT_CERT', textOf), read('CONSUL_CLIENT_KEY', textOf)];

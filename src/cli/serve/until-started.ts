@@ -1,4 +1,5 @@
 import type { Clock } from '../../shared/base/clock.ts';
+import { delay } from '../../shared/base/clock.ts';
 import type { HealthReport } from '../../shared/model/service.ts';
 
 type Health = Pick<HealthReport, 'status' | 'leader' | 'reason'>;
@@ -28,6 +29,6 @@ export async function untilStarted(
     if (health.leader) leaderSeenMs = nowMs;
     const isOverdue = nowMs - leaderSeenMs >= maxLeaderlessMs || nowMs - beganMs >= maxCatchUpMs;
     if (health.status === 'healthy' || isOverdue) return health;
-    await new Promise<void>((resolve) => clock.after(checkEveryMs, resolve));
+    await delay(clock, checkEveryMs);
   }
 }

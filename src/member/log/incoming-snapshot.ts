@@ -3,6 +3,7 @@ import { type ChunkVerdict, SnapshotReceiver } from '../../consensus/raft/snapsh
 import type { NodeId } from '../../consensus/raft/types.ts';
 import type { SnapshotWriter, Storage } from '../../consensus/storage/storage.ts';
 import type { SnapshotChunk } from '../../consensus/transport/transport.ts';
+import { delay } from '../../shared/base/clock.ts';
 import { UnsupportedLevelError } from '../../state/registry/levels.ts';
 import { CaptureDecoder } from '../../state/registry/snapshot.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -158,7 +159,7 @@ export class IncomingSnapshot {
   async #installed(index: number): Promise<void> {
     const { clock } = this.#context.facilities;
     while (!this.#closed && (this.#storage.currentSnapshot()?.meta.index ?? 0) < index && this.#isInstalling(index)) {
-      await new Promise<void>((resolve) => clock.after(this.#context.settings.tickMs, resolve));
+      await delay(clock, this.#context.settings.tickMs);
     }
   }
 

@@ -16,7 +16,7 @@ export interface ReplicatedLog {
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult>;
   /**
    * Renews leases. It resolves at the same point as `write`, but many heartbeats share one log entry, and their clients
-   * take turns.
+   * are served round-robin.
    * @param harmlessMs the heartbeats slow the lease clock only when they have waited for longer than this
    * @param sender lets the heartbeats wait for the pace, unless this sender renews its leases one after another
    * @returns the leases in the same order, with `null` for a lease that is no longer listed

@@ -1,4 +1,5 @@
 import { diskReserveBytes } from '../../consensus/storage/disk-reserve.ts';
+import { delay } from '../../shared/base/clock.ts';
 import type { MemberFacilities } from '../context/facilities.ts';
 
 const retryAfterMs = 10_000;
@@ -52,7 +53,7 @@ export class SnapshotRoom {
     let sizeBytes = 0;
     for (const chunk of chunks) {
       sizeBytes += chunk.length;
-      await new Promise<void>((resolve) => this.#facilities.clock.after(0, resolve));
+      await delay(this.#facilities.clock, 0);
     }
     return this.admits(sizeBytes);
   }

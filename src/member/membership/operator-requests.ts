@@ -1,5 +1,6 @@
 import { isMember } from '../../consensus/raft/membership.ts';
 import type { NodeId } from '../../consensus/raft/types.ts';
+import { delay } from '../../shared/base/clock.ts';
 import { names, seeRecovery } from '../../shared/model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../shared/model/advice/commit-ability.ts';
 import type { ClusterStatus, MemberStatus } from '../../shared/model/service.ts';
@@ -114,7 +115,7 @@ export class OperatorRequests {
   }
 
   #sleep(durationMs: number): Promise<void> {
-    return new Promise((resolve) => this.#context.facilities.clock.after(durationMs, resolve));
+    return delay(this.#context.facilities.clock, durationMs);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from '../../shared/base/clock.ts';
+import { delay } from '../../shared/base/clock.ts';
 import { adviceOf } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
@@ -46,7 +47,7 @@ export class Readiness {
         const reason = adviceOf(this.#founding.findings) ?? 'The cluster is not founded yet.';
         throw unavailable(reason);
       }
-      await new Promise<void>((resolve) => this.#clock.after(checkEveryMs, resolve));
+      await delay(this.#clock, checkEveryMs);
     }
   }
 

@@ -1,5 +1,6 @@
 import type { ProjectedState } from '../../projections/roster/projected-state.ts';
 import type { Clock } from '../../shared/base/clock.ts';
+import { delay } from '../../shared/base/clock.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { Sliced } from '../../shared/base/slices.ts';
@@ -73,7 +74,7 @@ export class SharedRead<T> {
    */
   async untilOld(): Promise<void> {
     const leftMs = this.#maxAgeMs - this.#ageMs();
-    if (leftMs > 0) await new Promise<void>((resolve) => this.#clock.after(leftMs, resolve));
+    if (leftMs > 0) await delay(this.#clock, leftMs);
   }
 
   #ageMs(): number {

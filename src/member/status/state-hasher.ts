@@ -1,3 +1,4 @@
+import { delay } from '../../shared/base/clock.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { hashInSlices } from '../../state/registry/snapshot.ts';
@@ -35,5 +36,5 @@ export class StateHasher {
   }
 
   /** Yields to the event loop. */
-  readonly #pause = () => new Promise<void>((resolve) => this.#context.facilities.clock.after(0, resolve));
+  readonly #pause = () => delay(this.#context.facilities.clock, 0);
 }

@@ -1,6 +1,7 @@
 /** Says that a service is below its `min_up`, or that its minimum blocks every drain. Other facts say why instances lack. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { counted } from '../../shared/base/text/formats.ts';
 import type { EnvironmentVerdict } from '../../shared/model/verdict.ts';
 import { environmentOf } from '../../shared/replicated/drains/guard.ts';
 import { serverOf } from '../../shared/replicated/drains/servers.ts';
@@ -8,7 +9,7 @@ import { assumedEnvironment, type Environment } from '../../shared/replicated/re
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { isGone, type Roster } from '../roster/roster.ts';
 import { findSurplusIds } from './verdict/surplus-ids.ts';
-import { counted, listOf } from './why/sentences.ts';
+import { listOf } from './why/sentences.ts';
 
 /** Returns `undefined` if the service has no minimum, or can spare a server. */
 export function* describingMinimum(

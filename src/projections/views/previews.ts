@@ -2,6 +2,7 @@
 
 import { append } from '../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { counted } from '../../shared/base/text/formats.ts';
 import { phrase, typed } from '../../shared/base/text/phrases.ts';
 import {
   type DependencyGraph,
@@ -25,7 +26,6 @@ import { covering, nodeAmong } from './subject.ts';
 import { findEarlierRows, nodeWithout } from './verdict/counted-once.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
 import { beyondPreviews } from './verdict/needs.ts';
-import { counted } from './why/sentences.ts';
 
 /** The overview warns when a service runs in this many further environments. */
 const crowdedEnvironments = 0.8 * maxFurtherEnvironments;

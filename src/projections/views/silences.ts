@@ -1,6 +1,7 @@
 /** Finds the instances that fell silent together, so that the reports can name their one cause. */
 
 import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { counted } from '../../shared/base/text/formats.ts';
 import { leadingNames } from '../../shared/base/top-n.ts';
 import { lastingSilenceIn } from '../../shared/model/causes/disturbances.ts';
 import type { Silence } from '../../shared/model/overview.ts';
@@ -18,7 +19,7 @@ import { covering } from './subject.ts';
 import type { Records } from './verdict/index.ts';
 import { recentFailuresIn } from './verdict/shortage.ts';
 import { tallying } from './verdict/tally.ts';
-import { counted, listOf } from './why/sentences.ts';
+import { listOf } from './why/sentences.ts';
 
 /** A large registry records a mass silence up to this long after its first instance has become unhealthy. */
 const recordingMs = 15_000;

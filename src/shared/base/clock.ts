@@ -12,6 +12,10 @@ export interface Clock {
   after(delayMs: number, callback: () => void): () => void;
 }
 
+export function delay(clock: Pick<Clock, 'after'>, delayMs: number): Promise<void> {
+  return new Promise((resolve) => clock.after(delayMs, resolve));
+}
+
 export interface Random {
   /** An integer in `[0, bound)`. */
   integer(bound: number): number;

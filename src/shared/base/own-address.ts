@@ -4,6 +4,7 @@
  */
 
 import { isLoopback } from './loopback.ts';
+import { shortenIpv6 } from './parse-url.ts';
 import { withoutBrackets } from './text/brackets.ts';
 
 export interface InterfaceAddress {
@@ -92,7 +93,7 @@ function globalAddressesIn(table: string): (InterfaceAddress & { network: string
   return [...table.matchAll(/^([\da-f]{32}) \S+ \S+ 00 (\S+) +(\S+)$/gm)].map(
     ([, hex = '', flags = '', name = '']) => ({
       interface: name,
-      address: new URL(`http://[${hex.match(/.{4}/g)?.join(':')}]`).hostname.slice(1, -1),
+      address: shortenIpv6(hex.match(/.{4}/g)?.join(':') ?? ''),
       network: hex.slice(0, 16),
       flags: Number.parseInt(flags, 16),
     }),

@@ -1,14 +1,16 @@
 /** The formats of numbers and phrases. They need no browser, so that the tests of the pages' wording need none. */
 
+import { counted as countedInReports } from '../../shared/base/text/formats.ts';
+
 const countFormat = new Intl.NumberFormat('en');
 
 export function count(value: number): string {
   return countFormat.format(value);
 }
 
-/** Formats a number with its noun, such as `3 services`. @param many the plural, if it is irregular */
-export function counted(value: number, one: string, many = `${one}s`): string {
-  return `${count(value)} ${value === 1 ? one : many}`;
+/** Works like the reports' `counted`, but separates the thousands. */
+export function counted(value: number, one: string, many?: string): string {
+  return countedInReports(value, one, many, count(value));
 }
 
 export function capitalised(text: string): string {

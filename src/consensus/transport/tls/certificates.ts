@@ -9,6 +9,7 @@ import {
   sign,
 } from 'node:crypto';
 import { isIP } from 'node:net';
+import { shortenIpv6 } from '../../../shared/base/parse-url.ts';
 import * as der from './der.ts';
 
 /** The order n of the curve P-256 (NIST SP 800-186, section 3.2.1.3). */
@@ -95,7 +96,7 @@ function generalName(host: string): Buffer {
   if (isIP(host) === 0) return der.contextPrimitive(2, Buffer.from(host));
   if (isIP(host) === 4) return der.contextPrimitive(7, Buffer.from(host.split('.').map(Number)));
   // `URL` normalises an IPv6 address to hexadecimal groups only, without an embedded IPv4 part.
-  const halves = new URL(`http://[${host}]`).hostname.slice(1, -1).split('::');
+  const halves = shortenIpv6(host).split('::');
   const [first = '', last = ''] = halves.map((half) =>
     half.replace(/(\w+):?/g, (_all, group) => group.padStart(4, '0')),
   );

@@ -2,6 +2,7 @@
 
 import { groupBy } from '../../../shared/base/groups.ts';
 import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { sizeAmong } from '../subject.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
@@ -16,7 +17,7 @@ import {
   withRole,
 } from '../verdict/call-texts.ts';
 import { beginningOf, type CallFinding, callerKeyOf, environmentOfCaller } from '../verdict/calls.ts';
-import { counted, distinct, listOf } from '../why/sentences.ts';
+import { distinct, listOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import { aboutInstances, currentLossesIn, type FoundFact, type Scene } from './scene.ts';
 

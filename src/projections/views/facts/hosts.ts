@@ -2,6 +2,7 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { phrase, toSentence } from '../../../shared/base/text/phrases.ts';
 import { lastingSilenceIn } from '../../../shared/model/causes/disturbances.ts';
 import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
@@ -16,7 +17,6 @@ import type { Records } from '../verdict/index.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { ownDrainOfNode } from '../why/node-cause.ts';
-import { counted } from '../why/sentences.ts';
 import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';

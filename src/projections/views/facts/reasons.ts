@@ -1,6 +1,7 @@
 /** Puts losses into words, with one sentence for each distinct reason. */
 
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { joinPhrases, phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { noRefusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
@@ -8,7 +9,7 @@ import { ownClauseOf, refusalOf } from '../why/causes.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
 import { countOccasions } from '../why/occasions.ts';
-import { counted, distinct, labelOf, listOf, nameInstances } from '../why/sentences.ts';
+import { distinct, labelOf, listOf, nameInstances } from '../why/sentences.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
 /** The instances with further reasons are only named. */

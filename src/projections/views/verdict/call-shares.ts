@@ -1,14 +1,14 @@
 /** States how many calls have failed. Each call counts once, and a share names the callers and instances that it covers. */
 
 import { groupBy } from '../../../shared/base/groups.ts';
-import { formatList } from '../../../shared/base/text/formats.ts';
+import { counted, formatList } from '../../../shared/base/text/formats.ts';
 import { type CallFailure, callFailures, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { instanceLabel, isGeneratedId } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { covering, sizeAmong } from '../subject.ts';
-import { counted, distinct, listOf } from '../why/sentences.ts';
+import { distinct, listOf } from '../why/sentences.ts';
 import type { CallRecords } from './call-past.ts';
 import { callerKeyOf, environmentOfCaller } from './calls.ts';
 

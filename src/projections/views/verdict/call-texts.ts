@@ -2,6 +2,7 @@
 
 import { append, groupBy } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { type CallerShortage, isAlarming, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import type { FailingCalls, SteadyFailure } from '../../../shared/model/verdict.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
@@ -11,7 +12,7 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import type { Covers } from '../subject.ts';
 import { covering } from '../subject.ts';
-import { counted, distinct, listOf } from '../why/sentences.ts';
+import { distinct, listOf } from '../why/sentences.ts';
 import { CallPast, type CallRecords } from './call-past.ts';
 import {
   countCalls,

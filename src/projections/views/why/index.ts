@@ -8,6 +8,7 @@
 
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { joinPhrases, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import { currentMs, isRepeated } from '../../../shared/model/causes/call-reports.ts';
 import type { Explanation, Fact, WhyQuery } from '../../../shared/model/causes/explanation.ts';
@@ -52,7 +53,6 @@ import { explainingNode, summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
 import { type Account, answerPresent, type Draft, focusing, type Present, toStatements } from './present.ts';
-import { counted } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import {
   describeGuesses,

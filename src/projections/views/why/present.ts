@@ -1,6 +1,7 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
 import type { Sliced } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import type { Explanation, Statement } from '../../../shared/model/causes/explanation.ts';
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
@@ -14,7 +15,7 @@ import { environmentOfVerdict } from '../subject.ts';
 import { findingCovers } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import type { Inquiry, Investigation, Sources } from './investigation.ts';
-import { counted, quoted } from './sentences.ts';
+import { quoted } from './sentences.ts';
 
 /** These facts are problems even while the verdict is calm, so they come before such a verdict. */
 const problemKinds: readonly FoundFact['kind'][] = ['node', 'silence', 'calls', 'warning', 'dependency'];

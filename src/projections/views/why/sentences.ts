@@ -17,10 +17,6 @@ import { continuesDrain, isSourceExpiry, type Loss } from './losses.ts';
 const maxQuotedCharacters = 200;
 const maxNames = 5;
 
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
-
 export function listOf(names: readonly string[]): string {
   return formatList(names, { most: maxNames });
 }

@@ -43,6 +43,15 @@ export function formatLocalTime(time: string | number, nowMs?: number): string {
   return isRecent ? timeOfDay : `${day} ${timeOfDay}`;
 }
 
+/**
+ * Formats a number with its noun, such as `3 services`.
+ * @param many the plural, if it is irregular
+ * @param digits the number as it is shown
+ */
+export function counted(count: number, one: string, many = `${one}s`, digits = String(count)): string {
+  return `${digits} ${count === 1 ? one : many}`;
+}
+
 export interface ListOptions {
   /** The word before the last item. The default is `and`. */
   readonly word?: 'and' | 'or';

@@ -1,5 +1,6 @@
 /** Which instances xDS can offer to its clients. The xDS server, the registration warnings and the web UI share this rule. */
 
+import { shortenIpv6 } from '../../base/parse-url.ts';
 import { type Endpoint, endpointOf } from '../../replicated/endpoints.ts';
 
 /**
@@ -56,7 +57,7 @@ function ipAddressOf(host: string): string | null {
   if (!host.includes(':')) return ipv4.test(host) ? host : null;
   let shortest: string;
   try {
-    shortest = new URL(`http://[${host}]`).hostname.slice(1, -1);
+    shortest = shortenIpv6(host);
   } catch {
     return null;
   }
