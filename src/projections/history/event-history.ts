@@ -142,7 +142,7 @@ export class EventHistory implements LocalEvents {
     return this.#forgotten + revision - this.#startRevision - 1;
   }
 
-  /** Returns the events of revisions that the history has. The list keeps them, and reads each only when its turn comes. */
+  /** Returns the events of revisions that the history has. The list keeps them, and reads each only when it is needed. */
   select(revisions: readonly number[]): LazyList<RegistryEvent> {
     const changes = revisions.map((revision) => this.#events[this.#positionOf(revision)] as Change);
     return {

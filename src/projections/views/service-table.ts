@@ -24,7 +24,7 @@ export class ServiceTable<Entry> {
   readonly #entries = new Map<string, Entry | undefined>();
   readonly #outdated = new Set<string>();
   readonly #deriving: Deriving<Entry>;
-  /** Several readers can run in turns, and each can be abandoned. So whoever comes next continues this work. */
+  /** Several readers can be interleaved, and each can be abandoned. So whoever comes next continues this work. */
   #running: Sliced<void> | undefined;
 
   constructor(deriving: Deriving<Entry>) {

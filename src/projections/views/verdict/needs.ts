@@ -44,7 +44,7 @@ const maxKeyedDependents = 4;
 
 export const examinedMissing = (catalog: ReadonlyCatalog) => atMost(catalog.dependents.missing, maxMissing);
 
-/** Yields each name once. It reads each group only when its turn comes, so the caller can pause between two names. */
+/** Yields each name once. It reads each group only when it is needed, so the caller can pause between two names. */
 export function* distinctIn(groups: readonly Iterable<string>[]): Iterable<string> {
   const seen = new Set<string>();
   for (const names of groups)

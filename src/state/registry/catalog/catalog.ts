@@ -149,7 +149,7 @@ export class Catalog {
    */
   *byService(services?: readonly string[]): Iterable<Row> {
     for (const service of this.#search.inOrder({ services })) {
-      // The change of one candidate can change another candidate, so each instance is read when its turn comes.
+      // The change of one candidate can change another candidate, so each instance is read just before it is yielded.
       for (const slot of service.slotsById()) yield this.#rows.at(slot);
     }
   }

@@ -15,7 +15,7 @@ export class RowFollower {
   readonly #changes: ChangeMarks;
   readonly #visit: RowVisitor;
   #mark = presentMark();
-  /** The slots that are left to visit, the next one last. Several readers can work them off in turns, or give up. */
+  /** The slots that are left to visit, the next one last. Several readers can share this work, or give up. */
   #outdated: number[];
 
   constructor(rows: FollowedRows, changes: keyof Omit<RowChanges, 'note'>, visit: RowVisitor) {

@@ -58,8 +58,7 @@ interface FastPath extends FastPathOptions {
  * So each request is parsed by only one of the two parsers, and the fast path never rejects a request. If the parsers
  * read different parts of one request, that would allow request smuggling.
  *
- * The gain justifies the second parser. In two measurements of release 0.7.0 on a busy machine, a lookup took 94 and
- * 102 µs of CPU time with the fast path, and 208 and 290 µs without it. `ApiOptions.hasFastPath` turns it off.
+ * The gain justifies the second parser (docs/internals/architecture.md). `ApiOptions.hasFastPath` turns it off.
  */
 export function addFastPath(server: Server, options: FastPathOptions): void {
   const listeners = server.listeners('connection');
