@@ -95,6 +95,8 @@ export interface ObservedParts extends Stores {
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
+type Membership = Pick<Situation, 'raft' | 'own' | 'reports' | 'members' | 'able' | 'failuresTolerated'>;
+
 /** Builds the status and the health report from this member's own state and from the other members' reports. */
 export class LocalCluster implements ClusterService, Reports {
   /**
@@ -318,10 +320,8 @@ export class LocalCluster implements ClusterService, Reports {
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {
     const { settings, facilities, state } = this.#context;
-    const { founding, replica } = this.#parts;
+    const { replica } = this.#parts;
     const situation = this.#situation();
-    const { raft, reports, members } = situation;
-    const leader = reports.get(raft.leaderId ?? '')?.report;
     const ofTokens = tokenFindings(this.tokenExpiriesMs, facilities.clock.wallMs());
     const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
     const ofSources = sourceFindings(state.sources.records());
@@ -329,9 +329,24 @@ export class LocalCluster implements ClusterService, Reports {
     const ofIds = this.#parts.replacements.findingsAt(facilities.clock.wallMs());
     const ofLimits = limitFindings(settings.nodeId, this.readSettings, state.tokens.all());
     const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk, ofLimits].flat();
-    const findings = diagnose(situation, ofState);
+    const status = this.#statusWith(situation, diagnose(situation, ofState));
+    return options.stateHash ? { ...status, state: await this.#hasher.result() } : status;
+  }
+
+  /** Works like `status`, but skips the diagnosis, which takes most of the time. Its only finding is `far-behind`. */
+  briefStatus(): ClusterStatus {
+    const { isFarBehind } = this.#parts.replica;
+    return this.#statusWith(
+      this.#membership(),
+      isFarBehind ? [finding('far-behind', [this.#context.settings.nodeId])] : [],
+    );
+  }
+
+  #statusWith({ raft, reports, members, failuresTolerated }: Membership, findings: readonly Finding[]): ClusterStatus {
+    const { settings, facilities, state } = this.#context;
+    const { founding } = this.#parts;
+    const leader = reports.get(raft.leaderId ?? '')?.report;
     const omissions = reportedOmissions(raft, reports);
-    const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(facilities.clock.wallMs()),
       cluster_id: settings.clusterId,
@@ -346,10 +361,10 @@ export class LocalCluster implements ClusterService, Reports {
       leader: raft.role === 'leader' && !founding.isServing ? null : raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
-      failures_tolerated: situation.failuresTolerated,
+      failures_tolerated: failuresTolerated,
       feature_level: state.position.featureLevel,
       members,
-      state: options.stateHash ? await this.#hasher.result() : shown,
+      state: { applied_index: state.appliedIndex, revision: state.position.revision, hash: null },
     };
   }
 
@@ -383,16 +398,28 @@ export class LocalCluster implements ClusterService, Reports {
     };
   }
 
+  #membership(): Membership {
+    const raft = this.#context.raft.status();
+    const own = this.#reports.own;
+    const reports = new Map([[this.#context.settings.nodeId, own], ...this.#reports.others]);
+    const members = memberIds(raft.membership).map((id) => this.#memberStatus(id, raft, reports));
+    const able = ableVoters(members, raft.leaderId, reports);
+    return {
+      raft,
+      own: own.report,
+      reports,
+      members,
+      able,
+      failuresTolerated: failuresTolerated(raft.membership, able),
+    };
+  }
+
   #situation(): Situation {
     const { settings, facilities, state, failure } = this.#context;
     const { founding, replica } = this.#parts;
     const nowMs = this.#context.nowMs();
-    const raft = this.#context.raft.status();
+    const { raft, own, reports, members, able, failuresTolerated } = this.#membership();
     const ids = memberIds(raft.membership);
-    const own = this.#reports.own;
-    const reports = new Map([[settings.nodeId, own], ...this.#reports.others]);
-    const members = ids.map((id) => this.#memberStatus(id, raft, reports));
-    const able = ableVoters(members, raft.leaderId, reports);
     const problems = ids.flatMap((id) => {
       const problem = facilities.transport.problemWith(id);
       return problem ? [[id, problem.message] as const] : [];
@@ -412,8 +439,8 @@ export class LocalCluster implements ClusterService, Reports {
       founding: { findings: founding.findings, founders: founding.founders, isRestored: founding.isRestored },
       members,
       able,
-      failuresTolerated: failuresTolerated(raft.membership, able),
-      own: own.report,
+      failuresTolerated,
+      own,
       reports,
       unconnected: new Map(problems),
       waiting: ids.filter((id) => founding.isWaiting(id)),

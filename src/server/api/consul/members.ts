@@ -38,7 +38,7 @@ function nodesView(datacenter: string): ListingView<string> {
 
 /** This read needs no leader, and `?wan` lists only the servers, each as `NAME.DATACENTER`, as in Consul. */
 export async function listMembers(request: RestRequest, { datacenter }: CompatOptions): Promise<Buffer> {
-  const { members, findings } = await request.call.run(operations.status, undefined);
+  const { members, findings } = await request.call.run(operations.status, 'brief');
   const isWan = flagOf(request, 'wan');
   const texts = members.map((each) =>
     JSON.stringify(serverOf(isWan ? `${each.id}.${datacenter}` : each.id, each, datacenter)),

@@ -398,7 +398,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     route('GET', path, operations.status, async (request, reply) => {
       // Consul ignores `dc` only where it does not ask the servers of a datacenter.
       if (/^\/(status|operator)\//.test(path)) refuseOtherDatacenter(request, datacenter);
-      const { members, leader } = await request.call.run(operations.status, undefined);
+      const { members, leader } = await request.call.run(operations.status, 'brief');
       sendJson(reply, bodyOf(members, leader, request));
     });
   const addressOfLeader = (members: readonly MemberStatus[], leader: string | null) =>
@@ -411,7 +411,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     ofMembers('/operator/raft/configuration', raftConfigurationOf),
     route('GET', '/operator/autopilot/health', operations.status, async (request, reply) => {
       refuseOtherDatacenter(request, datacenter);
-      const health = autopilotHealthOf(await request.call.run(operations.status, undefined));
+      const health = autopilotHealthOf(await request.call.run(operations.status, 'brief'));
       sendJson(reply.status(health.Healthy ? 200 : 429), health);
     }),
     ofMembers('/catalog/datacenters', () => datacentersOf(options)),

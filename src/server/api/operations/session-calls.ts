@@ -86,10 +86,9 @@ async function boundToNode(
 /** A client learns the name of its node from `agent/self` of any member, or from the catalog. */
 async function requireNode(services: Services, node: string, options: ServedOptions): Promise<void> {
   const name = node.toLowerCase();
-  const { value } = await requireCompat(services).service.listing(scopeOfNode(name), nodeView(name), options);
-  if (value.length > 0) return;
-  const { members } = await services.cluster.status(options);
-  if (members.some(({ id }) => id.toLowerCase() === name)) return;
+  const { service } = requireCompat(services);
+  const { value } = await service.listing(scopeOfNode(name), nodeView(name), options);
+  if (value.length > 0 || service.memberIds().some((id) => id.toLowerCase() === name)) return;
   throw new RegistryError(
     'validation_error',
     `Missing node registration for ${JSON.stringify(node.slice(0, 100))}. Omit Node, or name a member or a node of the catalog.`,

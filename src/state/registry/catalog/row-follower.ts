@@ -51,7 +51,10 @@ export class RowFollower {
 
   #visitNext(): boolean {
     const slot = this.#outdated.pop();
-    if (slot !== undefined) this.#visit(slot, this.#rows.has(slot) ? this.#rows.at(slot) : undefined);
-    return slot !== undefined;
+    if (slot === undefined) return false;
+    // An array keeps the memory of the items that `pop` has removed.
+    if (this.#outdated.length === 0) this.#outdated = [];
+    this.#visit(slot, this.#rows.has(slot) ? this.#rows.at(slot) : undefined);
+    return true;
   }
 }

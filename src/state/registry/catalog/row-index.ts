@@ -82,6 +82,7 @@ export class RowIndex {
   }
 
   #store(slot: number, keys: readonly string[]): void {
+    if (keys.length === 0 && this.#hashesBySlot[slot] === undefined) return;
     for (const bucket of bucketsOf(this.#hashesBySlot[slot])) {
       const postings = this.#buckets.get(bucket) as Postings<number>;
       postings.remove(slot);
