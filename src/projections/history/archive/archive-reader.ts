@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { decodeIndexRow, type IndexRow } from '../event-index.ts';
@@ -17,6 +18,13 @@ import {
   unsealed,
 } from './archive-pages.ts';
 import { WaitingEvents } from './waiting-events.ts';
+
+interface Selection {
+  readonly events: Events;
+  readonly bytes: number;
+}
+
+const noSelections = (maxBytes: number) => new RecentMap<string, Selection>(maxBytes, (_, { bytes }) => bytes);
 
 /**
  * The reading half of an `EventArchive`. It keeps the recent pages in memory, notices damaged pages, and never writes.
@@ -39,6 +47,8 @@ export abstract class ArchiveReader {
   readonly #maxRecentBytes: number;
   readonly #recentPages: Events[] = [];
   #recentBytes = 0;
+  /** The recent results of `pageOf` for a single name. An explanation reads each of them several times. */
+  #selections: RecentMap<string, Selection>;
   /** The first revisions of the gaps that the log has reported. */
   readonly #loggedGaps = new Set<number>();
   /** The last revision of each page that was rewritten, by its first revision. An older index row can cover more. */
@@ -46,10 +56,11 @@ export abstract class ArchiveReader {
   /** Reads run one at a time, so that most waiting readers find their page in the cache. */
   readonly #reads = new OneAtATime();
 
-  /** @param maxRecentBytes the limit for the estimated heap of the cached pages */
+  /** @param maxRecentBytes the limit for the estimated heap of the cached pages, and again of the cached selections */
   constructor(logger: Logger, maxRecentBytes: number) {
     this.logger = logger;
     this.#maxRecentBytes = maxRecentBytes;
+    this.#selections = noSelections(maxRecentBytes);
   }
 
   get lastRevision(): number {
@@ -59,6 +70,7 @@ export abstract class ArchiveReader {
   forgetRecentPages(): void {
     this.#recentPages.length = 0;
     this.#recentBytes = 0;
+    this.#selections = noSelections(this.#maxRecentBytes);
   }
 
   /** Call this before a stored page is replaced by this page and perhaps by further ones. */
@@ -97,12 +109,22 @@ export abstract class ArchiveReader {
    * service name or instance id. Returns `null` if the archive does not have the page.
    */
   pageOf({ firstRevision, lastRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
+    const [selections, key] = [this.#selections, `${firstRevision} ${lastRevision} ${names[0]}`];
+    const known = names.length === 1 && selections.get(key);
+    if (known) return Promise.resolve(known.events);
     return this.#reads.run(client, async () => {
+      let text = '';
       const page = await this.unlessDamaged(async () => {
         const value = await this.database?.get(keyOf(firstRevision));
-        return value ? decodeEvents(unsealed(value).toString(), names) : null;
+        text = value ? unsealed(value).toString() : '';
+        return value ? decodeEvents(text, names) : null;
       });
-      if (page && (this.#rewritten.get(firstRevision) ?? lastRevision) >= lastRevision) return page.filter(isKept);
+      if (page && (this.#rewritten.get(firstRevision) ?? lastRevision) >= lastRevision) {
+        const events = page.filter(isKept);
+        // The events can refer to the text of their page.
+        if (names.length === 1) selections.set(key, { events, bytes: text.length + memoryOfEvents(events) });
+        return events;
+      }
       // The page may have been merged into another page, or have been split, since its index row was read.
       const events: RegistryEvent[] = [];
       for (let next = firstRevision; next <= lastRevision; ) {

@@ -13,7 +13,7 @@ import type { CatalogParts } from './catalog-parts.ts';
 import { IdOrder } from './id-order.ts';
 import { LazyIndexes, minRowsToKeepIndexes } from './lazy-indexes.ts';
 import { Minimums } from './minimums.ts';
-import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
+import type { Peers, Shareable } from './packed-registration.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row } from './rows.ts';
@@ -370,10 +370,6 @@ export class ListedService implements Peers {
     if (!isOneOfMany && slots.length <= maxCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
     const rows = this.#parts.rows.frozen();
     return mapped(slots, (slot) => rows.at(slot));
-  }
-
-  sortedRegistrations(): readonly PackedRegistration[] {
-    return this.slotsById().map((slot) => this.#parts.rows.registrationAt(slot));
   }
 
   /** Works like `sortedHeaders`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */
