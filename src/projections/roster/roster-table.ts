@@ -1,6 +1,6 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
-import { Roster } from './roster.ts';
+import { isLost, Roster } from './roster.ts';
 import { linesOf, type StoredRoster } from './stored-rosters.ts';
 
 const none: readonly Roster[] = [];
@@ -18,6 +18,8 @@ export class RosterTable {
   readonly ageing = new Set<Roster>();
   /** The rosters that know more than the catalog shows. */
   readonly unsettled = new Set<Roster>();
+  /** The unsettled rosters whose last instance has crashed or expired. */
+  readonly lost = new Set<Roster>();
   /** A list is replaced instead of being changed. */
   readonly #byService = new Map<string, readonly Roster[]>();
   /**
@@ -61,6 +63,8 @@ export class RosterTable {
     else this.ageing.add(roster);
     if (roster.isAtRest) this.unsettled.delete(roster);
     else this.unsettled.add(roster);
+    if (roster.last && isLost(roster.last) && !roster.isAtRest) this.lost.add(roster);
+    else this.lost.delete(roster);
   }
 
   /** Also works for a roster that an error has left half changed. */
@@ -70,6 +74,7 @@ export class RosterTable {
     else this.#byService.delete(roster.service);
     this.ageing.delete(roster);
     this.unsettled.delete(roster);
+    this.lost.delete(roster);
     this.#count(roster, 0, 0);
   }
 

@@ -47,6 +47,7 @@ test('an overview that skips finished jobs equals one that judges them', { timeo
         of: (name: string) => rosters.of(name),
         unsettledServices: all,
         notableServices: all,
+        lost: rosters.lost,
         claims: rosters.claims,
       };
       for (const act of acts) playIfPossible(stage, act, profile);

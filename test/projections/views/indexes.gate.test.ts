@@ -144,6 +144,24 @@ test.each(seeds)('the census and the search by task follow the changes of one ca
   }
 });
 
+test.each(seeds)('the rosters list each environment whose last instance has crashed (seed %s)', (seed) => {
+  const fleet = new RandomFleet(seed);
+  let seen = 0;
+  for (const _ of fleet.rounds(15)) {
+    const name = fleet.random.pick(services);
+    for (const { registration } of [...(fleet.state.catalog.service(name)?.headers() ?? [])])
+      fleet.crash(`${name}/${registration.id}`);
+    for (const { rosters } of [fleet.state, throughSnapshot(fleet.state)]) {
+      const all = services.flatMap((service) => rosters.of(service));
+      const lost = all.filter(({ last }) => last?.fate === 'crashed' || last?.fate === 'expired');
+      expect(all.filter((roster) => rosters.lost.has(roster))).toEqual(lost);
+      expect(rosters.lost.size).toBe(lost.length);
+      seen += lost.length;
+    }
+  }
+  expect(seen).toBeGreaterThan(10);
+});
+
 test.each(seeds)('a page of the timeline has the counts that a scan of the events gives (seed %s)', async (seed) => {
   const fleet = new RandomFleet(seed);
   for (const _ of fleet.rounds(40)) {

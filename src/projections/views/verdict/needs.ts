@@ -149,17 +149,15 @@ export type LostDependents = ReadonlyMap<string, readonly LostDependent[]>;
  */
 export function* findingLostDependents({ catalog, rosters, history }: Records): Sliced<LostDependents> {
   const lost = new Map<string, LostDependent[]>();
-  for (const dependent of rosters.notableServices()) {
+  for (const { service: dependent, last, environment } of [...rosters.lost]) {
     if (slice.isOver()) yield;
-    for (const { last, environment } of rosters.of(dependent)) {
-      if (!last || !isLost(last) || listedAmong(catalog.service(dependent), covering(environment))) continue;
-      const names =
-        last.dependencies?.split(' ') ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
-      const entry = { dependent, environment: last.environment };
-      for (const name of names ?? []) {
-        if (slice.isOver()) yield;
-        if (name !== dependent) append(lost, name, entry);
-      }
+    if (!last || !isLost(last) || listedAmong(catalog.service(dependent), covering(environment))) continue;
+    const names =
+      last.dependencies?.split(' ') ?? removalOf(last, history)?.instance.registration.metadata.dependencies;
+    const entry = { dependent, environment: last.environment };
+    for (const name of names ?? []) {
+      if (slice.isOver()) yield;
+      if (name !== dependent) append(lost, name, entry);
     }
   }
   return lost;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { EventArchive } from '../../../../src/projections/history/archive/event-archive.ts';
 import { Incidents } from '../../../harness/incidents.ts';
 
@@ -49,5 +49,10 @@ test('gives the same explanations from memory, from the queue of the archive, an
   ]);
   expect(await ask(archived)).toEqual(expected);
   await archive.store();
+  archive.forgetRecentPages();
+  const reads = vi.spyOn(database, 'get');
   expect(await ask(archived)).toEqual(expected);
+  const firstReads = reads.mock.calls.splice(0).length;
+  expect(await ask(archived)).toEqual(expected);
+  expect(reads.mock.calls.length, 'the pages that the repeated questions read').toBeLessThan(firstReads);
 });
