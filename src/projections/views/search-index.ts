@@ -6,7 +6,7 @@
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { longStep, type Sliced, slice, sorting } from '../../shared/base/slices.ts';
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
-import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
@@ -17,9 +17,9 @@ import { SubstringIndex } from './substring-index.ts';
 /** The kinds of hit whose value several services can share. */
 export const sharedKinds = ['tag', 'owner', 'region'] as const;
 
-/** The name of a service, or a tag, an owner or a region with the number of its services. */
+/** A tag, an owner or a region, with the number of its services. */
 export interface Label {
-  readonly kind: 'service' | (typeof sharedKinds)[number];
+  readonly kind: (typeof sharedKinds)[number];
   readonly value: string;
   services: number;
 }
@@ -55,6 +55,7 @@ export function* takingSearchIndex(catalog: ReadonlyCatalog): Sliced<SearchIndex
 
 export class SearchIndex {
   readonly #services = new ServiceTable<Indexed>((name, service, before) => this.#indexing(name, service, before));
+  readonly #names = new SubstringIndex<string>(processBudget.searchIndex);
   readonly #labelsByKey = new Map<string, Label>();
   readonly #labels = new SubstringIndex<Label>(processBudget.searchIndex);
   readonly #instances = new SubstringIndex<Block>(processBudget.searchIndex);
@@ -63,6 +64,12 @@ export class SearchIndex {
 
   following(catalog: ReadonlyCatalog): Sliced<void> {
     return this.#services.following(catalog);
+  }
+
+  /** Returns the sorted names of the services that can contain the text. */
+  *findingServices(catalog: ReadonlyCatalog, text: string): Sliced<readonly string[]> {
+    if (yield* this.#names.findingIsCommon(text)) return [...catalog.names];
+    return yield* sorting(yield* this.#names.finding(text), (one, other) => (one < other ? -1 : 1));
   }
 
   findingLabels(text: string): Sliced<Label[]> {
@@ -75,13 +82,32 @@ export class SearchIndex {
     return yield* sorting(withId.concat(yield* this.#nodes.finding(text)), byServiceAndId);
   }
 
-  /** Finds the blocks in which an id, an address or a version can contain the text. */
-  *findingBlocks(text: string): Sliced<readonly Block[]> {
+  /** Returns, by service and id, the blocks in which an id, an address or a version can contain the text. */
+  *findingBlocks(catalog: ReadonlyCatalog, text: string): Sliced<Iterable<Block>> {
+    if (yield* this.#instances.findingIsCommon(text)) return this.#listBlocks([...catalog.names]);
     const blocks = yield* this.#instances.finding(text);
     return yield* sorting(blocks.concat(yield* this.#nodes.finding(text)), byServiceAndId);
   }
 
-  *#indexing(name: string, service: ListedService | undefined, before: Indexed | undefined) {
+  mayContain(block: Block, text: string): boolean {
+    return this.#indexOf(block.service).mayContain(block, text);
+  }
+
+  *#listBlocks(services: readonly string[]): Iterable<Block> {
+    for (const name of services) yield* this.#services.get(name)?.blocks ?? [];
+  }
+
+  #indexOf(service: string): SubstringIndex<Block> {
+    return standsForNodes(service) ? this.#nodes : this.#instances;
+  }
+
+  *#indexing(
+    name: string,
+    service: ListedService | undefined,
+    before: Indexed | undefined,
+  ): Sliced<Indexed | undefined> {
+    if (service) this.#names.set(name, [name]);
+    else this.#names.delete(name);
     const blocks = yield* this.#indexingBlocks(name, service?.sortedHeaders() ?? [], before?.blocks ?? []);
     const labels = yield* this.#indexingLabels(service, before?.labels ?? []);
     return service && { labels, blocks };
@@ -115,7 +141,7 @@ export class SearchIndex {
   }
 
   *#indexingBlocks(service: string, rows: Iterable<Row>, before: readonly Block[]): Sliced<Block[]> {
-    const index = standsForNodes(service) ? this.#nodes : this.#instances;
+    const index = this.#indexOf(service);
     const obsolete = new Map(before.map((block) => [block.ids[0], block]));
     const blocks: Block[] = [];
     for (const own of inBlocks(rows)) {
@@ -140,7 +166,6 @@ export class SearchIndex {
 }
 
 function* listLabels(service: ListedService): Iterable<readonly [Label['kind'], string]> {
-  yield ['service', service.name];
   for (const kind of sharedKinds) for (const value of service.valuesOf(kind)) yield [kind, value];
 }
 
@@ -158,9 +183,9 @@ function* listingTexts(rows: readonly Row[]): Sliced<string[]> {
   const texts: string[] = [];
   for (const { registration } of rows) {
     const { name, id, version } = registration;
-    const { interfaces, metadata } = registration.locate();
-    if (isNodeInstance({ name, metadata })) texts.push(`${nodeNameOf({ metadata })}\n`);
-    else texts.push(idMark, id, idMark, version, ...Object.values(interfaces).map((each) => `\n${hideSecrets(each)}`));
+    const node = standsForNodes(name) ? nodeNameOf(registration.locate()) : undefined;
+    if (node !== undefined) texts.push(`${node}\n`);
+    else texts.push(idMark, id, idMark, version, ...registration.addresses().map((each) => `\n${hideSecrets(each)}`));
     if (slice.isOver(longStep / 4)) yield;
   }
   return texts;

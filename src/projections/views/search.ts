@@ -1,13 +1,14 @@
-import { type Sliced, slice } from '../../shared/base/slices.ts';
+import { filtering, type Sliced, slice } from '../../shared/base/slices.ts';
 import { TopN } from '../../shared/base/top-n.ts';
 import type { SearchHit } from '../../shared/model/overview.ts';
+import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
-import { type Block, type Label, sharedKinds, takingSearchIndex } from './search-index.ts';
+import { type Block, type Label, type SearchIndex, sharedKinds, takingSearchIndex } from './search-index.ts';
 import { stepsToCompare } from './substring-index.ts';
 
 const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
@@ -19,10 +20,11 @@ const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instanc
 export function* searching(catalog: ReadonlyCatalog, text: string, limit: number): Sliced<readonly SearchHit[]> {
   const index = yield* takingSearchIndex(catalog);
   const search = new TextSearch(catalog, text, limit);
+  yield* search.inServices(yield* index.findingServices(catalog, text));
   yield* search.inLabels(yield* index.findingLabels(text));
   yield* search.inNames(yield* index.findingNamed(text));
   yield* search.inMissing(catalog.dependents.missing);
-  if (!search.isFull) yield* search.inInstances(yield* index.findingBlocks(text));
+  if (!search.isFull) yield* search.inInstances(yield* index.findingBlocks(catalog, text), index);
   return search.hits;
 }
 
@@ -66,14 +68,27 @@ class TextSearch {
     return this.#hits.total >= this.#limit;
   }
 
-  /** Finds services, tags, owners and regions. */
+  /**
+   * Finds the services that can be among the best hits: first those whose name begins with the text, and then the others.
+   * @param names are sorted, and in lower case as all names of services
+   */
+  *inServices(names: readonly string[]): Sliced<void> {
+    const text = this.#lowerCase;
+    const first = lowerBound(names, text);
+    const leading = names.slice(first, first + this.#limit).filter((name) => name.startsWith(text));
+    const left = this.#limit - leading.length;
+    const others = left > 0 ? yield* filtering(names, (name) => name.indexOf(text) > 0, left) : [];
+    for (const name of leading.concat(others)) {
+      const status = this.#catalog.service(name)?.status;
+      if (status) this.#add({ kind: 'service', service: name, match: name, status });
+    }
+  }
+
+  /** Finds tags, owners and regions. */
   *inLabels(labels: readonly Label[]): Sliced<void> {
     for (const { kind, value: match, services } of labels) {
+      if (services > 0 && this.#isIn(match)) this.#add({ kind, match, services });
       if (slice.isOver(this.#step)) yield;
-      if (services === 0 || !this.#isIn(match)) continue;
-      const service = kind === 'service' && this.#catalog.service(match);
-      if (service) this.#add({ kind, service: match, match, status: service.status });
-      else if (kind !== 'service') this.#add({ kind, match, services });
     }
   }
 
@@ -96,13 +111,14 @@ class TextSearch {
   }
 
   /** Fills the result up to its limit with instances whose id, address or version contains the text. */
-  *inInstances(blocks: readonly Block[]): Sliced<void> {
+  *inInstances(blocks: Iterable<Block>, index: SearchIndex): Sliced<void> {
     const pattern = new RegExp(this.#text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
     const mayMatch = ({ registration }: Row): boolean =>
       pattern.test(registration.id) || pattern.test(registration.version) || registration.mayHaveAddressWith(pattern);
-    for (const { service, ids } of blocks) {
-      for (const id of ids) {
-        const row = id !== this.#text && this.#catalog.headerOf(service, id);
+    for (const block of blocks) {
+      if (slice.isOver(this.#step)) yield;
+      for (const id of index.mayContain(block, this.#text) ? block.ids : []) {
+        const row = id !== this.#text && this.#catalog.headerOf(block.service, id);
         if (row && mayMatch(row)) this.#addInstance(instanceOf(row));
         if (this.isFull) return;
         if (slice.isOver(this.#step)) yield;

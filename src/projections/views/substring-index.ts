@@ -1,6 +1,6 @@
 /*
  * A trigram index: each run of three characters has a list of the texts that contain it, so a search reads only the list of
- * its rarest trigram. MiniSearch's radix tree holds the lists, and finds those of a shorter search text by its prefix. The
+ * its rarest trigram. MiniSearch's radix tree finds the lists of a search text that is shorter than a trigram. The
  * class `MiniSearch` itself matches whole words or their beginnings, and cannot pause while it scores a long list.
  */
 
@@ -12,11 +12,14 @@ const gramLength = 3;
 /** The index keeps no longer text, because one step of sliced work reads a whole text. */
 const maxTextLength = 8_000;
 
-/** One search files at most this many characters, so that the first search in a large registry does not wait for all. */
-const charactersPerSearch = 250_000;
+/** One call files at most this many characters, so that the first search in a large registry does not wait for all. */
+const charactersPerSearch = 2_000_000;
+
+/** A text is common if this share of the items can contain it. */
+const commonShare = 1 / 4;
 
 /** The estimated heap for a character of a text, for an element of a list, and for a list with its node of the tree. */
-const bytesPer = { character: 2, element: 12, list: 400 } as const;
+const bytesPer = { character: 2, element: 12, list: 450 } as const;
 
 /**
  * Above this length, a search text counts as expensive. A substring search can take time in proportion to the product
@@ -39,7 +42,9 @@ export class SubstringIndex<Item> {
   readonly #entries = new Map<Item, Entry<Item>>();
   /** The entries that are in no list. Each search examines them all. */
   #unfiled = new Set<Entry<Item>>();
-  #lists = new SearchableMap<Entry<Item>[]>();
+  readonly #lists = new Map<string, Entry<Item>[]>();
+  /** The tree has the same lists. It takes several times as long as the map to find a whole trigram. */
+  readonly #tree = new SearchableMap<Entry<Item>[]>();
   /** The number of removed entries that are still in the lists. */
   #removed = 0;
   #textBytes = 0;
@@ -71,11 +76,24 @@ export class SubstringIndex<Item> {
     // Making the lists again after many removals is cheaper than searching the lists for each removed entry.
     if (this.#unfiled.delete(entry) || ++this.#removed <= this.#entries.size - this.#unfiled.size) return;
     this.#unfiled = new Set(this.#entries.values());
-    [this.#lists, this.#removed, this.#listBytes] = [new SearchableMap(), 0, 0];
+    this.#lists.clear();
+    this.#tree.clear();
+    [this.#removed, this.#listBytes] = [0, 0];
   }
 
   get #hasRoom(): boolean {
     return this.#textBytes + this.#listBytes < this.#maxBytes;
+  }
+
+  /** Returns whether so many items can contain the text that a scan in the caller's own order finds the first ones sooner. */
+  *findingIsCommon(given: string): Sliced<boolean> {
+    yield* this.#filing();
+    return sizeOf(this.#findLists(given.toLowerCase())) + this.#unfiled.size > commonShare * this.#entries.size;
+  }
+
+  /** Returns false only if the index knows that the item lacks the text. */
+  mayContain(item: Item, given: string): boolean {
+    return this.#entries.get(item)?.text?.includes(given.toLowerCase()) ?? true;
   }
 
   /** Returns, in no order, the items that contain the text, and the items whose text the index has not kept. */
@@ -94,17 +112,19 @@ export class SubstringIndex<Item> {
   }
 
   #findCandidates(text: string): Entry<Item>[] {
-    const lists = text.length < gramLength ? [...this.#lists.atPrefix(text).values()] : [this.#findShortestList(text)];
-    if (lists.reduce((sum, { length }) => sum + length, 0) >= this.#entries.size) return [...this.#entries.values()];
+    const lists = this.#findLists(text);
+    if (sizeOf(lists) >= this.#entries.size) return [...this.#entries.values()];
     return [...(lists.length > 1 ? new Set(lists.flat()) : (lists[0] ?? [])), ...this.#unfiled];
   }
 
-  #findShortestList(text: string): Entry<Item>[] {
+  /** Each filed entry that contains the text is in one of the returned lists. */
+  #findLists(text: string): Entry<Item>[][] {
+    if (text.length < gramLength) return [...this.#tree.atPrefix(text).values()];
     const lists = Array.from(
       { length: text.length - gramLength + 1 },
       (_, at) => this.#lists.get(gramAt(text, at)) ?? [],
     );
-    return lists.reduce((shortest, list) => (list.length < shortest.length ? list : shortest));
+    return [lists.reduce((shortest, list) => (list.length < shortest.length ? list : shortest))];
   }
 
   *#filing(): Sliced<void> {
@@ -119,14 +139,25 @@ export class SubstringIndex<Item> {
   }
 
   #file(entry: Entry<Item>, text: string): void {
-    const grams = new Set<string>();
-    for (let at = 0; at < text.length; at++) grams.add(gramAt(text, at));
-    for (const gram of grams) {
-      const length = this.#lists.fetch(gram, () => []).push(entry);
-      this.#listBytes += length === 1 ? bytesPer.list : bytesPer.element;
+    for (let at = 0; at < text.length; at++) {
+      const gram = gramAt(text, at);
+      const list = this.#lists.get(gram) ?? this.#addList(gram);
+      if (list.at(-1) === entry) continue;
+      list.push(entry);
+      this.#listBytes += bytesPer.element;
     }
   }
+
+  #addList(gram: string): Entry<Item>[] {
+    const list: Entry<Item>[] = [];
+    this.#lists.set(gram, list);
+    this.#tree.set(gram, list);
+    this.#listBytes += bytesPer.list;
+    return list;
+  }
 }
+
+const sizeOf = (lists: readonly unknown[][]): number => lists.reduce((sum, { length }) => sum + length, 0);
 
 /** The last two grams of a text are shorter, so that a short search text finds the end of that text too. */
 const gramAt = (text: string, at: number): string => text.slice(at, at + gramLength);

@@ -41,6 +41,21 @@ test('an instance with exactly this id is found among thousands that contain it'
   expect(new Set(search('7', 100).map((hit) => JSON.stringify(hit))).size).toBe(100);
 });
 
+test('a text that all services and addresses contain finds the first of them without a pause', () => {
+  for (let i = 1_000; i < 2_500; i++) machine.register(`web-${i}`, `pod-${i}`);
+  search('web');
+  const firstStep = (text: string) =>
+    searching(machine.state.catalog, text, 2)
+      .next()
+      .value?.map(({ match }) => match);
+  expect(['w', 'EB-', 'pod'].map(firstStep)).toEqual([
+    ['web-1000', 'web-1001'],
+    ['web-1000', 'web-1001'],
+    ['pod-1000', 'pod-1001'],
+  ]);
+  expect(['b-2345', 'd-2345'].map(firstStep)).toEqual([['web-2345', 'web-2345'], ['pod-2345']]);
+});
+
 test('the beginning of a version does not find the end of other versions', () => {
   for (const [name, version] of Object.entries({ old: '1.2.0', recent: '2.0.0-rc.1' })) {
     const command = { type: 'register', validateDependencies: false } as const;

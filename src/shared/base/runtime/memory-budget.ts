@@ -62,7 +62,7 @@ export interface MemoryBudget {
   readonly sharedMetadata: number;
   /** The limit for the index of the search by task. */
   readonly taskIndex: number;
-  /** The limit for the index of the search by text. It applies to names, to instances and to nodes separately. */
+  /** The limit for the index of the search by text. It applies to services, tags, instances and nodes separately. */
   readonly searchIndex: number;
   /** The parsed registrations of the rows that are being read. */
   readonly objects: number;

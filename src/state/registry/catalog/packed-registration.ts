@@ -137,6 +137,12 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
     return end ? { interfaces: JSON.parse(text), metadata: end.metadata } : this.unpack();
   }
 
+  /** Returns the addresses of the interfaces. Unlike `locate`, it normally parses no metadata. */
+  addresses(): readonly string[] {
+    const text = this.objects ? undefined : interfacesIn(this.middle);
+    return Object.values<string>(text ? JSON.parse(text) : this.unpack().interfaces);
+  }
+
   /** Returns false if no address contains a match of the pattern, which must have no anchor. It parses nothing. */
   mayHaveAddressWith(pattern: Pick<RegExp, 'test'>): boolean {
     const { middle } = this;
