@@ -18,6 +18,9 @@ import { LeaseCalls, retryAfterSeconds } from './lease-calls.ts';
 
 type SessionsQuery = Parameters<SessionService['read']>[0];
 
+/** A list of up to this many sessions takes no longer than other requests. */
+const maxShortList = 100;
+
 /** A read of one session waits under its id, and a list under this prefix. */
 const anySession = { key: '', isPrefix: true };
 
@@ -80,7 +83,10 @@ export class LocalSessions implements SessionService {
     const { readiness } = this.#calls;
     if (options.longPoll) await this.#untilChanged(query, options.longPoll, options);
     await readiness.ready(options);
-    await this.#context.scheduler.waitInLane(query.id === undefined ? 'long' : 'request', options.client);
+    const { scheduler } = this.#context;
+    const isShort = query.id !== undefined || this.used.sessions <= maxShortList;
+    if (!isShort || !scheduler.isFree('request'))
+      await scheduler.waitInLane(isShort ? 'request' : 'long', options.client);
     if (options.isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
     const sessions = this.#select(query);
     const found = { sessions, index: this.#sessions.index, stalenessMs: readiness.stalenessMs(options) };

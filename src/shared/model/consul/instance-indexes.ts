@@ -1,6 +1,5 @@
 /** The indexes through which a listing finds its instances. A member builds each of them at its first use. */
 
-import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { withoutBrackets } from '../../base/text/brackets.ts';
@@ -36,7 +35,8 @@ export const byNode: InstanceIndex = {
 /** All spellings of an address have one key. */
 function keyOfAddress(address: string): string {
   const host = plainAddress(withoutBrackets(address.toLowerCase()));
-  return isIP(host) === 0 && isLoopback(host) ? '127.0.0.1' : host;
+  const isName = /^[^:]*[a-z][^:]*$/.test(host);
+  return isName && isLoopback(host) ? '127.0.0.1' : host;
 }
 
 const byAddress: InstanceIndex = {
