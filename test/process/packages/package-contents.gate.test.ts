@@ -20,7 +20,8 @@ import { expectWholePackage, filesBelow } from './package-files.ts';
 const read = (path: string): string => readFileSync(join(projectDirectory, path), 'utf8');
 
 /** An export with `=` declares a value, whose text can also contain the word "from". */
-const imports = /(?:^(?:import|export) [^=\n]*?from |^import |\bimport\()['"]([^'"]+)['"]/gm;
+const imports =
+  /(?:^(?:import|export) [^=\n]*?from |^import |\bimport\(|\bcreateRequire\(import\.meta\.url\)\()['"]([^'"]+)['"]/gm;
 
 /** Returns the packages that these built modules load, also through other modules. */
 function packagesLoadedBy(entries: readonly string[]): string[] {
@@ -111,7 +112,8 @@ describe('the files that npm packs', () => {
 test('chora-manifest depends on exactly the packages that it loads from outside its bundles', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const exported = ['dist/client/grpc/index.js', 'dist/testing/index.js'];
-  const started = ['dist/cli/main.js'];
+  // The bundle has the code of the second module, but not the package that this code requires at run time.
+  const started = ['dist/cli/main.js', 'dist/cli/terminal/text-width.js'];
   const forked = readdirSync(join(projectDirectory, 'dist'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('-main.js'))
     .map((path) => `dist/${path}`);
