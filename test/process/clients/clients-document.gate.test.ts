@@ -13,6 +13,7 @@ import { freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { linkPackages } from '../packages/linked-packages.ts';
+import { sectionOf } from '../recipes/pages.ts';
 
 const run = promisify(execFile);
 
@@ -131,8 +132,7 @@ test('settings.ts and testing.ts', async () => {
 });
 
 test('the table of calls has the methods of the client', () => {
-  const text = readFileSync(join(projectDirectory, 'docs/typescript.md'), 'utf8');
-  const table = text.slice(text.indexOf('| call |'), text.indexOf('- Filters are'));
+  const table = sectionOf('typescript.md', 'Calls');
   const named = [...table.matchAll(/`(\w+)(?:\(.*?\))?`(?=[,| ])/g)].map(([, name = '']) => name);
   const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(ManifestClient.prototype));
   // The published types omit this method, which only the command `apply` uses.
