@@ -23,7 +23,8 @@ ${Object.entries(shapes)
   .join('\n')}
 --sizes: one or two numbers of instances.
 --build: the built checkout to measure, instead of this one.
---ms: the CPU time for each row at each server. By default the rows share a minute, and each gets at most a second.
+--ms: the CPU time for each row at each server. By default the rows share half a minute, and each gets at most 400 ms.
+      A row that is compared with Consul gets three times as much in Manifest, so that V8 has compiled its code.
 --no-consul: skips Consul, which is otherwise taken from the folder in TEST_TOOLS.
 --list: prints the names of the rows.`;
 
@@ -61,7 +62,7 @@ const sizes = values.sizes
   .sort((a, b) => a - b);
 if (sizes.length > 2 || !sizes.every((size) => size % smallestFleet === 0 && size > 0))
   refuse(`--sizes must be one or two multiples of ${smallestFleet}. It was "${values.sizes}".`);
-const budgetMs = Number(values.ms ?? Math.min(1_000, 60_000 / names.length));
+const budgetMs = Number(values.ms ?? Math.min(400, 30_000 / names.length));
 if (!(budgetMs > 0)) refuse(`--ms must be a number above 0. It was "${values.ms}".`);
 const consul = values['no-consul'] ? '' : toolPath('consul');
 if (!consul && !values['no-consul']) refuse('Consul was not found. Set TEST_TOOLS to its folder, or add --no-consul.');
@@ -77,7 +78,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => cleanUp()
 async function survey(fleet: Fleet, column: 'small' | 'large' | 'consul', results: Map<string, Result>): Promise<void> {
   const rows = selected(fleet).flatMap(([name, own]) => {
     const row = column === 'consul' ? own.inConsul : own;
-    return row ? { name, row } : [];
+    return row ? { name, row, share: column !== 'consul' && own.inConsul && own.kind !== 'command' ? 3 : 1 } : [];
   });
   if (rows.length === 0) return;
   const beganMs = performance.now();
@@ -89,11 +90,11 @@ async function survey(fleet: Fleet, column: 'small' | 'large' | 'consul', result
     const system = target.isConsul ? 'Consul' : 'Manifest';
     await seed(target, fleet);
     console.error(`${system} has ${fleet.size} instances after ${seconds()} s.`);
-    for (const { name, row } of rows) {
+    for (const { name, row, share } of rows) {
       const result = results.get(name) ?? { name, kind: row.kind, ...(row.readsAll && { readsAll: true }) };
       results.set(name, result);
       try {
-        result[column] = await measure(target, row, budgetMs);
+        result[column] = await measure(target, row, share * budgetMs);
       } catch (error) {
         result.error ??= `${system}, ${fleet.size} instances: ${error instanceof Error ? error.message : error}`;
       }
