@@ -151,6 +151,8 @@ async function* otherRows(
     environment: query.environment,
     ...regionOf(query),
     ...(query.owner !== undefined && { metadata: { owner: query.owner } }),
+    // The registry makes a verdict for each service of a page, so a longer page would be wasted.
+    limit: servicesPerPage + 1,
   };
   for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
     const { value, copy_age } = await reader.run(operations.catalog, { ...conditions, cursor });
