@@ -22,6 +22,9 @@ const mostSamples = 21;
 /** A read is warmed up this often after each change, because a change takes longer than most reads. */
 const readsPerChange = 10;
 
+/** Each sample also takes about this long for its change and its readings. */
+const overheadMs = 1;
+
 const roundLimitMs = 60_000;
 
 let rounds = 0;
@@ -35,41 +38,52 @@ export async function measure(target: Target, row: Row, budgetMs: number): Promi
   const pids = [...target.pids, ...((await row.helpers?.(target)) ?? [])];
   const [measured, others] = [new Agent(), new Agent()];
   const usedMs = async () => (await cpuMsAtRest(pids)) + ownCpuMs();
-  /** Runs one round. `send` stands for the row's own request, and returns the text of its response. */
-  const play = async (send: (round: Round) => Promise<string>): Promise<void> => {
-    const round = { target, at: target, connections: others, n: ++rounds, made: '' };
-    const undoings: (() => Promise<unknown>)[] = [];
-    const run = async (step: Row | undefined): Promise<string> => {
-      if (!step) return '';
-      const given = { ...round, made: await run(step.before) };
-      if (step === row) await register(target, target.fleet.unrelated(round.n));
-      const text = step === row ? await send({ ...given, connections: measured }) : (await step.send(given)).text;
-      const made = check(step, text) || given.made;
-      undoings.unshift(async () => step.undo && check(step.undo, (await step.undo.send({ ...round, made })).text));
-      return made;
+  /** `send` stands for the row's own request, and returns the text of its response. */
+  const repeat = async (wantsMore: () => Promise<boolean>, send: (round: Round) => Promise<string>): Promise<void> => {
+    const use = async (round: Round): Promise<string> => {
+      for (;;) {
+        await register(target, target.fleet.unrelated(++rounds));
+        const made = check(row, await Promise.race([send({ ...round, connections: measured }), failLate()]));
+        // A read is prepared only once, because its preparation is a change that concerns it.
+        if (row.kind !== 'read' || !(await wantsMore())) return made;
+      }
     };
-    await Promise.race([run(row), failLate()]);
-    for (const undo of undoings) await undo();
+    while (await wantsMore()) await play(row, { target, at: target, connections: others, n: ++rounds, made: '' }, use);
   };
   try {
-    const beganMs = await usedMs();
+    const warmMs = (await usedMs()) + 0.7 * budgetMs;
     // A command starts anew each time, so it gains nothing from a warm-up.
-    while (row.kind !== 'command' && (await usedMs()) < beganMs + 0.7 * budgetMs)
-      await play((round) => warmUp(row, round));
+    const isCold = async () => row.kind !== 'command' && (await usedMs()) < warmMs;
+    await repeat(isCold, (round) => warmUp(row, round));
     const samples: Cost[] = [];
-    const sample = async (round: Round) => {
-      const beforeMs = await cpuMsAtRest(pids);
-      const { text, ownMs = 0 } = await row.send(round);
-      samples.push({ ms: (await cpuMsAtRest(pids)) - beforeMs + ownMs, length: text.length });
-      return text;
-    };
-    const wantsMore = () =>
-      samples.length < mostSamples && samples.reduce((sum, { ms }) => sum + ms + 1, 0) < 0.15 * budgetMs;
-    while (samples.length < fewestSamples || wantsMore()) await play(sample);
+    const hasTime = () => samples.reduce((sum, { ms }) => sum + ms + overheadMs, 0) < 0.15 * budgetMs;
+    await repeat(
+      async () => samples.length < fewestSamples || (samples.length < mostSamples && hasTime()),
+      async (round) => {
+        const beforeMs = await cpuMsAtRest(pids);
+        const { text, ownMs = 0 } = await row.send(round);
+        samples.push({ ms: (await cpuMsAtRest(pids)) - beforeMs + ownMs, length: text.length });
+        return text;
+      },
+    );
     return { ms: median(samples.map(({ ms }) => ms)), length: samples.at(-1)?.length ?? 0 };
   } finally {
     await Promise.all([measured.destroy(), others.destroy()]);
   }
+}
+
+/** Runs the preparations of a row, then `use` in place of the row itself, and then the undoing of each step in reverse. */
+async function play(row: Row, round: Round, use: (round: Round) => Promise<string>): Promise<void> {
+  const send = async (step: Row, made: string) => check(step, (await step.send({ ...round, made })).text);
+  const undoings: [Row, string][] = [];
+  const run = async (step: Row): Promise<string> => {
+    const given = step.before ? await run(step.before) : '';
+    const made = (await (step === row ? use({ ...round, made: given }) : send(step, given))) || given;
+    if (step.undo) undoings.unshift([step.undo, made]);
+    return made;
+  };
+  await run(row);
+  for (const [undo, made] of undoings) await send(undo, made);
 }
 
 /** A stream that stays silent must not stop the survey. */
@@ -79,6 +93,7 @@ async function failLate(): Promise<never> {
 }
 
 async function warmUp(row: Row, round: Round): Promise<string> {
+  // A read of more than a millisecond takes longer than the change anyway.
   const untilMs = performance.now() + readsPerChange;
   for (let i = 1; row.kind === 'read' && i < readsPerChange && performance.now() < untilMs; i++) await row.send(round);
   return (await row.send(round)).text;

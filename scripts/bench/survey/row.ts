@@ -30,7 +30,7 @@ export interface Row {
   readonly kind: 'read' | 'write' | 'command';
   readonly send: (round: Round) => Promise<Reply>;
   readonly expected: Expected;
-  /** This request prepares each round, and is not measured. */
+  /** This request prepares each round of a write or a command, and all rounds of a read. It is not measured. */
   readonly before?: Row;
   /** This request ends each round, so that the next round finds the same state. It is not measured either. */
   readonly undo?: Row;
