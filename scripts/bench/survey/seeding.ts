@@ -1,13 +1,14 @@
 /** Writes a fleet into Manifest or Consul. */
 
 import { type HostedResult, hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
-import { nodeHeartbeatSeconds } from '../../../src/shared/model/nodes/node-times.ts';
+import { nodeCriticalSeconds } from '../../../src/shared/model/nodes/node-times.ts';
 import { instancesOf } from '../consul/simulated-agent.ts';
 import { type Fleet, nativeBodyOf, type Seeded, type Shape } from './fleet.ts';
 import type { Target } from './target.ts';
 
 const writesAtOnce = 32;
 const leasesPerBatch = 1_000;
+const renewalMs = (nodeCriticalSeconds * 1_000) / 3;
 
 /** Consul accepts at most so many operations in a transaction. */
 const keysPerTransaction = 64;
@@ -47,27 +48,22 @@ export function hostedBodiesOf(instance: Seeded): readonly object[] {
   return [{ ...ofNode }, { ...own, service: { ...consulServiceOf(instance), Name: service }, checks }];
 }
 
-/** The leases that the agents of each target would renew, by the names and ids of their instances. */
-const hostedLeases = new WeakMap<Target, Map<string, object>>();
+/** The leases that the agents of a target would renew, by the names and ids of their instances. */
+const agentsOf = async () => ({ leases: new Map<string, object>(), renewedMs: performance.now() });
 
+/** Each write first sends the heartbeats of all agents if they are due. So they never fall into a measured request. */
 async function writeHosted(target: Target, body: object | undefined): Promise<void> {
+  const agents = await target.once(agentsOf);
+  if (performance.now() > agents.renewedMs + renewalMs) {
+    agents.renewedMs = performance.now();
+    const batches = inParts([...agents.leases.values()], leasesPerBatch);
+    await forEach(batches, (instances) => target.http('POST', '/v1/heartbeats', { instances }));
+  }
   const { name, id }: HostedResult = JSON.parse(await target.http('PUT', hostedPath, body));
-  hostedLeases.get(target)?.set(`${name}/${id}`, { name, id });
+  agents.leases.set(`${name}/${id}`, { name, id });
 }
 
 const hosted: Writer = (target, instance) => writeHosted(target, hostedBodiesOf(instance)[1]);
-
-/** Sends the heartbeats of all agents in one burst, which disturbs only one sample of a row. */
-function renewHostedLeases(target: Target): void {
-  const leases = new Map<string, object>();
-  hostedLeases.set(target, leases);
-  const renew = (instances: object[]) => target.http('POST', '/v1/heartbeats', { instances }).catch(console.error);
-  const timer = setInterval(
-    () => forEach(inParts([...leases.values()], leasesPerBatch), renew),
-    nodeHeartbeatSeconds * 1_000,
-  );
-  target.atEnd(() => clearInterval(timer));
-}
 
 const writers: Readonly<Record<Shape, Writer>> = {
   external: inCatalog,
@@ -83,7 +79,6 @@ export function register(target: Target, instance: Seeded): Promise<unknown> {
 export async function seed(target: Target, fleet: Fleet): Promise<void> {
   if (fleet.shape === 'agents' && !target.isConsul) {
     const nodes = new Map([...fleet.all, fleet.unrelated(0)].map((instance) => [instance.node, instance]));
-    renewHostedLeases(target);
     await forEach([...nodes.values()], (instance) => writeHosted(target, hostedBodiesOf(instance)[0]));
   }
   // Neighbours in this order have different nodes, so that concurrent writes do not compete for a node.
