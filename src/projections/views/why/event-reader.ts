@@ -168,6 +168,7 @@ export class EventReader {
 
   /** Reads one page, or skips it if the index shows that it has no event of the service. */
   async *#stepInArchive(progress: Progress): Step {
+    if (progress.direction < 0) skipOtherPages(progress);
     const { service, position, direction, budget, search, isPast } = progress;
     if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
     if (!covers(progress.rows[progress.next], position)) {
@@ -178,8 +179,8 @@ export class EventReader {
     const row = progress.rows[progress.next++];
     const page = row && !search.mayMatch(row) ? [] : await this.#readPage(row, position, search.names, budget);
     if (!page) return false;
-    const isWanted = (event: RegistryEvent) => isLocalEvent(event) && (!service || serviceOf(event) === service);
-    const events = page.filter((each) => this.#isInRange(each, position, direction) && isWanted(each));
+    const isWanted = (event: RegistryEvent) => (!service || serviceOf(event) === service) && isLocalEvent(event);
+    const events = page.filter((each) => isWanted(each) && this.#isInRange(each, position, direction));
     if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
     if (isPast(row?.firstMs ?? page[0]?.atMs)) return true;
     const [first, last] = row ? [row.firstRevision, row.lastRevision] : [page[0]?.revision, page.at(-1)?.revision];
@@ -263,6 +264,15 @@ function toBatches(all: Events): RecentEvents['batches'] {
     const events = all.slice(at * eventsPerBatch, (at + 1) * eventsPerBatch);
     return { events, lastMs: events.at(-1)?.atMs };
   });
+}
+
+/** Passes over the pages without an event of the service, but not over the last row or the time limit, which take a step. */
+function skipOtherPages(progress: Progress): void {
+  const { rows, search, isPast } = progress;
+  for (let row = rows[progress.next]; row && progress.next + 1 < rows.length; row = rows[++progress.next]) {
+    if (!covers(row, progress.position) || search.mayMatch(row) || isPast(row.firstMs)) return;
+    progress.position = row.firstRevision - 1;
+  }
 }
 
 function covers(row: IndexRow | undefined, revision: number): boolean {
