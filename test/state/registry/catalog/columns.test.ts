@@ -52,6 +52,10 @@ test('a start, a cold start, heartbeats and a snapshot parse no registration, an
   expect(state.catalog.counts().up).toBe(5);
   bytesOf(captureOf(state));
   expect(parse).not.toHaveBeenCalled();
+  // The first search by a key builds its index, for which it parses the three registrations that have the key.
+  state.catalog.select({ metadata: { pod: 'none' } }, 10, 0);
+  expect(parse).toHaveBeenCalledTimes(3);
+  parse.mockClear();
   const { instances } = state.catalog.select({ tags: ['edge'], metadata: { pod: 'pod-b' } }, 10, 0);
   expect(instances).toMatchObject([{ registration: { id: 'b', interfaces: { CLI: 'web' } } }]);
   expect(parse).toHaveBeenCalledTimes(1);
