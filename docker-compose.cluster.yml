@@ -41,6 +41,7 @@ x-environment: &environment
   MANIFEST_PEERS: node-1=node-1:8503,node-2=node-2:8503,node-3=node-3:8503
   MANIFEST_SECURE: ${MANIFEST_SECURE:-false}
   MANIFEST_ANONYMOUS: ${MANIFEST_ANONYMOUS:-}
+  # If this is set before `up`, writes need it as the shared token (docs/access.md).
   MANIFEST_AUTH_TOKEN: ${MANIFEST_AUTH_TOKEN:-}
   MANIFEST_DNS_ALLOW: ${MANIFEST_DNS_ALLOW:-}
   MANIFEST_CHECK_ALLOW: ${MANIFEST_CHECK_ALLOW:-}

@@ -17,7 +17,10 @@ export interface MemoryKeeperOptions extends Omit<ForwarderOptions, 'nodeName' |
 /** A new question is saved within this time. */
 const tickMs = 5_000;
 
-/** A new answer to a known question is saved within this time, so that a busy service does not keep the disk busy. */
+/**
+ * A new answer to a known question is saved within this time, so that a busy service does not keep the disk busy. A power
+ * failure loses the changes of this time.
+ */
 const saveEveryMs = 60_000;
 
 const attemptMs = 10_000;

@@ -1,8 +1,8 @@
 /**
  * A redirect or a link with the address of an instance can mean two things, and the caller cannot know which: a result that
  * only this instance has, or a page that all instances serve. Another instance may answer 200 for a result that it lacks,
- * so a drain or a pause is no reason to ask it. A call that is safe to repeat leaves the instance only if the same request
- * has failed there, and goes back to it if the other instances cannot help.
+ * so a drain, a pause or the caller's filters are no reason to ask it. A call that is safe to repeat leaves the instance
+ * only if the same request has failed there, and goes back to it if the other instances cannot help.
  */
 
 import { parseUrl } from '../../shared/base/parse-url.ts';
