@@ -12,7 +12,7 @@ export async function transpiledWriter(directory: string): Promise<string> {
       .map((name) => join(folder, name)),
   );
   const writer = 'test/consensus/storage/crash-writer.ts';
-  const shared = ['src/shared/base/own-memory.ts', 'src/shared/base/runtime/sync-directory.ts'];
+  const shared = ['own-memory.ts', 'sequence.ts', 'runtime/sync-directory.ts'].map((name) => `src/shared/base/${name}`);
   for (const source of [...modules, ...shared, 'test/consensus/storage/samples.ts', writer]) {
     const { code } = await transformWithOxc(readFileSync(join(project, source), 'utf8'), source, {
       target: 'es2023',

@@ -70,7 +70,7 @@ test.each([
   [staging, { ...production, manifest_shared: true }],
   [staging, { manifest_shared: true }],
   [{ environment: 'pr-1-on-staging' }, production],
-  [{}, staging],
+  [{}, { environment: 'development' }],
 ] as const)('raises no alarm for a dependent with %o whose dependency runs with %o', (caller, called) => {
   machine.register('ledger', 'a', called);
   machine.register('billing', 'a', { ...caller, dependencies: ['ledger'] });
