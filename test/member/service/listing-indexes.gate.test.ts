@@ -136,18 +136,40 @@ function byFullScan(state: ProjectedState, [scope, view]: Read, visibility: Visi
 
 const shown = (value: unknown): unknown => (Object(value).body ? String(Object(value).body) : value);
 
-test.each([1, 2])('each index gives what a full scan gives, after random changes (seed %i)', async (seed) => {
+/** Returns one of the many instances of a crowded node. The same number can move to another node later. */
+function crowdRegistration(random: SeededRandom, number: number): Registration {
+  const address = random.integer(8) === 0 ? '10.0.0.2' : '10.0.0.1';
+  const service = { Name: random.oneOf(services), ID: `crowd-${number}`, Address: address, Check: { TTL: '1m' } };
+  const ofAgent = parseService(service, 'edge', address);
+  const edge = { name: 'edge', address, meta: { rack: '1' }, checks: [] };
+  const { body, compat } = toRegistration(number % 2 === 0 ? ofAgent : atNode(ofAgent, edge));
+  return parsed(body, { compat });
+}
+
+test.each([
+  [1, 0],
+  [2, 0],
+  [3, 180],
+])('each index gives what a full scan gives, after random changes (seed %i, crowd of %i)', async (seed, crowd) => {
   const log = new RandomLog(seed);
   const { random } = log;
   const driver = new MachineDriver();
   driver.openTerm(1, false);
   driver.apply({ type: 'raise-level', featureLevel: latestLevel });
   let { state } = driver;
-  const change = (): void => {
+  const apply = (command: Command): void => {
     const { wallMs, leaseMs } = state.position;
-    const own = () => entry(`own-${state.appliedIndex}`, randomCommand(random, state), { wallMs, leaseMs });
-    state.apply(state.appliedIndex + 1, random.boolean() ? own() : log.next(state));
+    state.apply(state.appliedIndex + 1, entry(`own-${state.appliedIndex}`, command, { wallMs, leaseMs }));
   };
+  const joinCrowd = (number: number): void =>
+    apply({ type: 'register', registration: crowdRegistration(random, number), validateDependencies: false });
+  const change = (): void => {
+    if (random.boolean()) apply(randomCommand(random, state));
+    // The random log would let the whole crowd expire.
+    else if (crowd > 0) joinCrowd(random.integer(crowd));
+    else state.apply(state.appliedIndex + 1, log.next(state));
+  };
+  for (let number = 0; number < crowd; number++) joinCrowd(number);
   let changesInPauses = 0;
   const inSlices = async <T>(work: Sliced<T>): Promise<T> => {
     for (let step = work.next(); ; step = work.next()) {
@@ -168,12 +190,13 @@ test.each([1, 2])('each index gives what a full scan gives, after random changes
   let listings = start();
   pauseEvery(5);
   const distinct = new Set<unknown>();
-  for (let round = 0; round < 250; round++) {
+  const asked = crowd > 0 ? reads.filter(([scope]) => scope.of === 'everything') : reads;
+  for (let round = 0; round < (crowd > 0 ? 49 : 250); round++) {
     for (let count = random.integer(6); count > 0; count--) change();
     if (round % 50 === 49) state = throughSnapshot(state);
     if (round % 100 === 99) listings = start();
     for (let count = 0; count < 12; count++) {
-      const [read, visibility] = [reads[random.integer(reads.length)] as Read, visibilities[random.integer(3)]];
+      const [read, visibility] = [asked[random.integer(asked.length)] as Read, visibilities[random.integer(3)]];
       const ask = () => listings.read(...read, { visibility });
       if (count === 0) {
         changesInPauses = 3;
@@ -186,5 +209,5 @@ test.each([1, 2])('each index gives what a full scan gives, after random changes
       distinct.add(JSON.stringify(found));
     }
   }
-  expect(distinct.size).toBeGreaterThan(300);
+  expect(distinct.size).toBeGreaterThan(crowd > 0 ? 100 : 300);
 });

@@ -1,24 +1,53 @@
 /**
  * Keeps a listing of all nodes up to date, whatever its filter is. Its view builds the response from parts, each of which has
  * the instances of a few whole nodes. After a change, the view gets only the parts with a changed instance again.
+ *
+ * A crowded bucket of nodes is split into one part for each row. What a view shows of an instance depends only on that
+ * instance and on the first instance of its node, so the view gets the changed rows together with those first rows.
  */
 
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import type { NodeParts, PartedView } from '../../../shared/model/consul/compat-service.ts';
+import type { NodeParts, PartedView, ServicePeers } from '../../../shared/model/consul/compat-service.ts';
 import { byNode } from '../../../shared/model/consul/instance-indexes.ts';
 import type { IndexOrigin } from '../../../shared/replicated/consul/indexes.ts';
+import type { Instance } from '../../../shared/replicated/machine.ts';
 import type { Visibility } from '../../../shared/replicated/queries/visible-filter.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { presentMark } from '../../../state/registry/catalog/change-marks.ts';
-import type { Row } from '../../../state/registry/catalog/rows.ts';
+import type { Row, RowReader } from '../../../state/registry/catalog/rows.ts';
 import { rowIndexOf } from './indexed-rows.ts';
 import { collectingVisible, fixedRows } from './listed-instances.ts';
 import { UsedPeers } from './service-peers.ts';
+
+/** A bucket with more rows is split, and stays so until it is empty. */
+const crowdedRows = 64;
+
+/** The estimated overhead of the part of a single row. */
+const bytesPerRowPart = 150;
+
+/** The number of a bucket is that of its part, so the parts of single rows have negative numbers. */
+const partOfSlot = (slot: number): number => -1 - slot;
+
+const byLease = (one: Row, other: Row): number => one.leaseId - other.leaseId;
+
+/** What the steps of one update share. */
+interface Update {
+  readonly visibility: Visibility | undefined;
+  readonly origin: IndexOrigin;
+  readonly peers: ServicePeers;
+  /** The slots that have changed since the last update. */
+  readonly changed: ReadonlySet<number>;
+  /** The changed slots whose own parts have not been set again. */
+  readonly outdated: Set<number>;
+}
 
 export class FollowedNodes<T> {
   readonly peers = new UsedPeers();
   readonly #view: PartedView<T>;
   readonly #parts: NodeParts<T>;
+  /** For each split bucket, the slots of the first instances of its nodes. */
+  readonly #firstsOf = new Map<number, readonly number[]>();
+  readonly #slotsWithParts = new Set<number>();
   /** The parts have all changes up to this mark. It is absent until the first update has ended. */
   #mark: number | undefined;
 
@@ -28,7 +57,7 @@ export class FollowedNodes<T> {
   }
 
   get bytes(): number {
-    return this.#parts.bytes;
+    return this.#parts.bytes + bytesPerRowPart * this.#slotsWithParts.size;
   }
 
   /** Returns false if the parts must be built anew, for example because a snapshot has replaced the catalog. */
@@ -39,35 +68,80 @@ export class FollowedNodes<T> {
 
   /** Returns the response for the state at the first step. Only one update may run at a time. */
   *updating(catalog: ReadonlyCatalog, visibility: Visibility | undefined, origin: IndexOrigin): Sliced<T> {
-    const changed = this.#changedParts(catalog);
+    const changed = this.#mark === undefined ? [] : catalog.rows.changes.all.since(this.#mark);
+    const update: Update = {
+      visibility,
+      origin,
+      peers: this.peers.among({ catalogs: [catalog], visibility }),
+      changed: new Set(changed),
+      outdated: new Set(changed.filter((slot) => this.#slotsWithParts.has(slot))),
+    };
+    const buckets = this.#changedBuckets(catalog, changed);
+    const total = buckets.reduce((sum, [, { length }]) => sum + length, 0);
+    // The rows are fixed before the first pause, so that later changes do not affect them.
+    const steps = buckets.map(([bucket, slots]) =>
+      slots.length > crowdedRows || this.#firstsOf.has(bucket)
+        ? this.#settingSplit(bucket, slots, catalog.rows.frozen(), update)
+        : this.#settingWhole(bucket, fixedRows(catalog, slots, total), update),
+    );
     const mark = presentMark();
-    const peers = this.peers.among({ catalogs: [catalog], visibility });
-    for (const [part, rowsOfPart] of changed) {
-      const rows = [...rowsOfPart];
-      const shown = this.#view.mayShowAny(rows) ? rows.sort((one, other) => one.leaseId - other.leaseId) : [];
-      const instances = yield* collectingVisible([shown], visibility);
-      yield* this.#parts.setting(part, instances, origin, peers);
+    for (const step of steps) {
+      yield* step;
+      if (slice.isOver()) yield;
+    }
+    for (const slot of update.outdated) {
+      this.#slotsWithParts.delete(slot);
+      yield* this.#parts.setting(partOfSlot(slot), [], origin, update.peers);
       if (slice.isOver()) yield;
     }
     this.#mark = mark;
     return yield* this.#parts.joining();
   }
 
-  /** Fixes the rows of the changed parts, so that later changes do not affect them. */
-  #changedParts(catalog: ReadonlyCatalog): (readonly [part: number, rows: Iterable<Row>])[] {
+  *#settingWhole(bucket: number, given: Iterable<Row>, { visibility, origin, peers }: Update): Sliced<void> {
+    const rows = [...given];
+    const shown = this.#view.mayShowAny(rows) ? rows.sort(byLease) : [];
+    yield* this.#parts.setting(bucket, yield* collectingVisible([shown], visibility), origin, peers);
+  }
+
+  *#settingSplit(bucket: number, slots: readonly number[], rows: RowReader, update: Update): Sliced<void> {
+    const known = this.#firstsOf.get(bucket);
+    if (!known) yield* this.#parts.setting(bucket, [], update.origin, update.peers);
+    else if (slots.length > 0 && !known.some((slot) => update.changed.has(slot))) {
+      const changed = slots.filter((slot) => update.changed.has(slot));
+      const firsts = yield* this.#settingRows([...known, ...changed], rows, update);
+      if (firsts.join() === known.join()) return;
+    }
+    const firsts = yield* this.#settingRows(slots, rows, update);
+    if (slots.length > 0) this.#firstsOf.set(bucket, firsts);
+    else this.#firstsOf.delete(bucket);
+  }
+
+  /** @returns the slots of the instances that are the first of their nodes */
+  *#settingRows(slots: readonly number[], rows: RowReader, update: Update): Sliced<readonly number[]> {
+    const slotsByLease = new Map(slots.map((slot) => [rows.leaseIdAt(slot), slot]));
+    const slotOf = ({ leaseId }: Instance): number => slotsByLease.get(leaseId) as number;
+    const instances = yield* collectingVisible([slots.map((slot) => rows.at(slot)).sort(byLease)], update.visibility);
+    for (const slot of instances.map(slotOf)) {
+      this.#slotsWithParts.add(slot);
+      update.outdated.delete(slot);
+    }
+    const partOf = (instance: Instance): number => partOfSlot(slotOf(instance));
+    return (yield* this.#parts.settingEach(partOf, instances, update.origin, update.peers)).map(slotOf);
+  }
+
+  #changedBuckets(catalog: ReadonlyCatalog, changed: readonly number[]): [bucket: number, slots: number[]][] {
     const index = rowIndexOf(catalog, byNode);
     const { lookup } = this.#view;
     const narrowing = lookup && rowIndexOf(catalog, lookup.index);
     const isWanted = lookup && narrowing?.testFor(lookup.key);
-    const parts =
+    const buckets =
       this.#mark !== undefined
-        ? index.bucketsSince(this.#mark, catalog.rows.changes.all.since(this.#mark))
+        ? index.bucketsSince(this.#mark, changed)
         : lookup && narrowing
           ? index.bucketsSince(Number.POSITIVE_INFINITY, narrowing.slotsWith(lookup.key))
           : index.bucketsSince(0, []);
-    const slotsByPart = [...parts].map((part) => [part, index.slotsIn(part).filter(isWanted ?? always)] as const);
-    const total = slotsByPart.reduce((sum, [, { length }]) => sum + length, 0);
-    return slotsByPart.map(([part, slots]) => [part, fixedRows(catalog, slots, total)]);
+    return [...buckets].map((bucket) => [bucket, index.slotsIn(bucket).filter(isWanted ?? always)]);
   }
 }
 

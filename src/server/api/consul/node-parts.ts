@@ -120,7 +120,8 @@ export class NameParts implements BodyParts<TaggedName> {
       this.#changed(group, -1);
     }
     this.bytes += bytesPerReference * (groups.length - known.length);
-    this.#byPart.set(part, groups);
+    if (groups.length > 0) this.#byPart.set(part, groups);
+    else this.#byPart.delete(part);
   }
 
   *joining(): Sliced<Buffer> {

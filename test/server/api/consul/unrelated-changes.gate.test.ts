@@ -33,6 +33,7 @@ beforeAll(async () => {
   registry = await startTestRegistry();
   await register('db-1', 'db');
   await Promise.all(Array.from({ length: 100 }, (_, at) => register(`other-${at}`, 'other')));
+  await Promise.all(Array.from({ length: 100 }, (_, at) => register('crowded', `job-${at}`)));
 });
 
 afterAll(() => registry.close());
@@ -93,4 +94,29 @@ test.each([
   onTestFinished(() => rowsRead.mockRestore());
   expect((await get(path)).status).toBe(200);
   expect(rowsRead.mock.calls.length).toBeLessThan(30);
+});
+
+test.each(['health/state/critical', 'health/state/any', 'catalog/nodes', 'catalog/services'])(
+  'a read of %s looks at few rows after a change of one instance of a crowded node',
+  async (path) => {
+    await get(path);
+    await register('crowded', 'job-50', {}, 1_000 + ++changes);
+    const rowsRead = vi.spyOn(RowReader.prototype, 'at');
+    onTestFinished(() => rowsRead.mockRestore());
+    expect((await get(path)).status).toBe(200);
+    expect(rowsRead.mock.calls.length).toBeLessThan(30);
+  },
+);
+
+test('a crowded node is listed once, also after its first instance has gone or has come back', async () => {
+  const add = (at: number) => put('agent/service/register', { Name: `task-${at}`, Address: '10.0.0.50' });
+  const listed = async () =>
+    JSON.parse((await get('health/state/any')).text).filter(({ Node }: { Node: string }) => Node === '10.0.0.50');
+  await add(0);
+  await Promise.all(Array.from({ length: 70 }, (_, at) => add(1 + at)));
+  expect(await listed()).toMatchObject([{ CheckID: 'serfHealth' }]);
+  await put('agent/service/deregister/task-0');
+  expect(await listed()).toMatchObject([{ CheckID: 'serfHealth' }]);
+  await add(0);
+  expect(await listed()).toMatchObject([{ CheckID: 'serfHealth' }]);
 });
