@@ -99,15 +99,20 @@ export async function renderData(value: unknown, format: OutputFormat): Promise<
   if (format !== 'yaml') return null;
   // This library writes twice as fast as `yaml`, and quotes texts such as `no`, which mean other values in YAML 1.1.
   const { dump, DEFAULT_SCALAR_STYLE_RULES: usualRules, SCALAR_STYLE } = await import('js-yaml');
-  // An escape is valid only within double quotes.
-  const quoteControls: ScalarStyleRule = (layout) => {
-    if (escapeControls(layout.node.value) !== layout.node.value) layout.style = SCALAR_STYLE.DOUBLE_QUOTED;
+  const quoteFurther: ScalarStyleRule = (layout) => {
+    if (layout.node.tag.endsWith(':str') && needsQuotes(layout.node.value)) layout.style = SCALAR_STYLE.DOUBLE_QUOTED;
   };
-  const scalarStyleRules = [quoteControls, ...Object.values(usualRules)];
+  const scalarStyleRules = [quoteFurther, ...Object.values(usualRules)];
   // The output has no anchors, because not every YAML parser supports them. `skipInvalid` omits undefined fields.
   const options = { noRefs: true, lineWidth: -1, quoteStyle: 'double', skipInvalid: true, scalarStyleRules } as const;
   return escapeControls(dump(value, options));
 }
+
+/** Lenient parsers take more texts for numbers and dates than YAML defines, such as `0_9`, `e12` and `2026-1-5`. */
+const lenientScalar = /^[-+]?(?:[\d_]+|[\d_.]*e[-+]?\d+)$|^\d{4}-\d\d?-\d\d?(?:$|[t\s])/i;
+
+/** The escape of a control character is valid only within double quotes. */
+const needsQuotes = (text: string): boolean => escapeControls(text) !== text || lenientScalar.test(text);
 
 function pad(text: string, width: number): string {
   return text + ' '.repeat(Math.max(0, width - columnsOf(text)));

@@ -73,6 +73,10 @@ it('quotes texts in YAML that readers of YAML 1.1 such as PyYAML would take for 
     note: 'on',
     opens: '12:30:00',
     size: '1_000',
+    released: '2026-1-5',
+    built: '2026-1-5 9:30:00',
+    part: '0_9',
+    commit: 'e012345',
     last_heartbeat: '2026-01-01T00:00:00.000Z',
   };
   expect(parse((await renderData(texts, 'yaml')) ?? '', { version: '1.1' })).toEqual(texts);
