@@ -28,6 +28,11 @@ describe.each([
     expect(response.headers.get('retry-after')).toBeNull();
   });
 
+  test("reports the status of a proxy's empty response that claims to be compressed", async () => {
+    const refuse: RequestListener = (_, reply) => reply.writeHead(403, { 'content-encoding': 'gzip' }).end();
+    await expect(send(refuse)).rejects.toMatchObject({ code: 'forbidden' });
+  });
+
   test('sends the body of a DELETE', async () => {
     const echo: RequestListener = async (sent, reply) => reply.end(await text(sent));
     expect((await send(echo, { method: 'DELETE', body: { reason: '決済' } })).body).toEqual({ reason: '決済' });
@@ -60,6 +65,11 @@ describe.each([
   test.each<[string, RequestListener]>([
     ['before the response', ({ socket }) => socket.destroy()],
     ['within the body', ({ socket }, reply) => reply.write('[', () => socket.destroy())],
+    [
+      'within a compressed body',
+      ({ socket }, reply) =>
+        reply.setHeader('content-encoding', 'gzip').write(gzipSync('[]').subarray(0, 12), () => socket.destroy()),
+    ],
   ])('has an unknown outcome if the connection breaks %s', async (_when, listener) => {
     await expect(send(listener)).rejects.toMatchObject({
       code: 'outcome_unknown',

@@ -72,7 +72,9 @@ async function* bodyOf(message: IncomingMessage, signal: AbortSignal): AsyncGene
 }
 
 function decompressed(message: IncomingMessage): AsyncIterable<Uint8Array> {
-  const gunzip = process.getBuiltinModule('node:zlib').createGunzip();
+  const { createGunzip, constants } = process.getBuiltinModule('node:zlib');
+  // This setting accepts an empty body. HTTP itself detects a body that is cut off.
+  const gunzip = createGunzip({ finishFlush: constants.Z_SYNC_FLUSH });
   // The reader of the stream gets the error.
   return process.getBuiltinModule('node:stream').pipeline(message, gunzip, () => {});
 }
