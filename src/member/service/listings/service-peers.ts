@@ -109,6 +109,9 @@ function findElections(visible: Visible, name: string): readonly Environment[] {
 const ofPeers: TopicSource = (instance) =>
   instance.registration.candidate || !isUsual(weightsOf(instance)) ? [`peers ${instance.registration.name}`] : [];
 
+/** In a service with unusual weights, an instance with the usual weights can change the scale too. */
+const ofAllPeers: TopicSource = ({ registration }) => [`all peers ${registration.name}`];
+
 /** The facts that a view has asked for. A response is right only while they hold. It keeps no catalog alive. */
 export class UsedPeers {
   readonly #weights = new Map<string, readonly Weights[]>();
@@ -136,6 +139,10 @@ export class UsedPeers {
   /** Returns the subscriptions that wake a query when one of the facts may have changed. */
   subscriptions(): Subscription[] {
     const names = new Set([...this.#weights.keys(), ...this.#elections.keys()]);
-    return [...names].map((name) => ({ source: ofPeers, topic: `peers ${name}` }));
+    return [...names].map((name) =>
+      this.#weights.get(name)?.length
+        ? { source: ofAllPeers, topic: `all peers ${name}` }
+        : { source: ofPeers, topic: `peers ${name}` },
+    );
   }
 }
