@@ -71,6 +71,17 @@ test('a blocking query of a node returns when a weight at another node changes t
   expect(JSON.parse((await held).text).Services.weighted.Weights.Passing).toBe(10);
 });
 
+test('a blocking query of a node returns when the first usual weight at another node changes the scale', async () => {
+  await put('agent/service/register', { Name: 'scaled', Address: '10.0.0.11' });
+  const [{ id }] = JSON.parse((await get('services/scaled/instances')).text);
+  const json = { 'content-type': 'application/json' };
+  await sendRaw(registry.url, 'PATCH', `services/scaled/${id}/maintenance`, '{"weight":333}', json);
+  const { held } = await hold('catalog/node/10.0.0.11');
+  await register('db-7', 'scaled');
+  // The usual weight stays whole as 76, and 333 becomes 3.33 times that.
+  expect(JSON.parse((await held).text).Services.scaled.Weights.Passing).toBe(253);
+});
+
 test('a blocking query of a session or of the sessions of a node waits through other sessions', async () => {
   const id = await createSession('other-1');
   const queries = [await hold(`session/info/${id}`), await hold('session/node/OTHER-1')];
