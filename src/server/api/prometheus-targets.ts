@@ -4,7 +4,6 @@ import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
 import { isForeignTag } from '../../shared/replicated/queries/tags.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { bytesPerSlice } from './encoding.ts';
-import { recordsJson } from './record-json.ts';
 
 /** One instance in the format of Prometheus's HTTP service discovery. */
 export interface TargetGroup {
@@ -27,8 +26,8 @@ export function* textsOf(instances: readonly InstanceRecord[]): Generator<string
     if (!target) continue;
     const text = JSON.stringify(target);
     texts.push(text);
-    // The size of the record counts too: a long record is slow to convert even if few of its values become labels.
-    sizeBytes += text.length + recordsJson.one(instance).length;
+    // Long metadata is slow to convert even if few of its values become labels.
+    sizeBytes += text.length + JSON.stringify(instance.metadata).length;
     if (sizeBytes < bytesPerSlice) continue;
     yield texts.join();
     texts = [];
@@ -42,7 +41,7 @@ export function targetOf(record: InstanceRecord): TargetGroup | null {
   const url = httpAddress(record);
   if (!url) return null;
   const port = url.port || (url.protocol === 'https:' ? '443' : '80');
-  return { targets: [`${url.hostname}:${port}`], labels: { ...labelsOf(record), ...scrapeLabels(record, url) } };
+  return { targets: [`${url.hostname}:${port}`], labels: Object.assign(labelsOf(record), scrapeLabels(record, url)) };
 }
 
 function httpAddress({ interfaces }: InstanceRecord): URL | null {

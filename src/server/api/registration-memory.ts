@@ -39,7 +39,7 @@ export class RegistrationMemory<T extends string | Uint8Array> {
       this.#known = new WeakMap();
       this.#bytes = bytes;
     }
-    this.#known.set(interfaces, { of: { ...registration, ...lease }, made });
+    this.#known.set(interfaces, { of: Object.assign({}, registration, lease), made });
     return made;
   }
 }

@@ -92,8 +92,8 @@ export function* addingVerdicts(
     const whole = yield* verdicts.judging(service.name);
     if (own) {
       const { length } = yield* findingDependentsAmong(records.catalog, service.name, covers);
-      judged.push({ ...service, dependents: length, verdict: selectVerdict(whole, own) });
-    } else judged.push({ ...service, verdict: whole });
+      judged.push(Object.assign({}, service, { dependents: length, verdict: selectVerdict(whole, own) }));
+    } else judged.push(Object.assign({}, service, { verdict: whole }));
     if (slice.isOver()) yield;
   }
   return judged;

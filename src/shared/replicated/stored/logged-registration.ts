@@ -44,7 +44,7 @@ class LoggedRegistration implements Registration {
     }
     this.#json = end ?? json;
     // The estimate needs the whole text, which is at hand now.
-    if (end) this.#memoryBytes = memoryBytes ?? estimateMemory(this, json, end.metadataBytes);
+    this.#memoryBytes = memoryBytes ?? (end ? estimateMemory(this, json, end.metadataBytes) : 0);
   }
 
   static jsonOf(registration: Registration): string {
@@ -105,16 +105,17 @@ export function withText(registration: Registration, json: string): Registration
 export const memoryOf = LoggedRegistration.memoryOf;
 
 /**
+ * @param memoryBytes the result of `memoryOf`, if it is known
  * @throws Error if the text is not a registration that fits on a line of a snapshot, which means a bug or damaged data
  */
-export function registrationFromJson(json: string): Registration {
+export function registrationFromJson(json: string, memoryBytes?: number): Registration {
   // A snapshot has one line for each instance, and finds the registration by the first brace of that line.
   if (!json.startsWith('{') || json.includes('\n')) {
     throw new Error('A committed registration is not a JSON object on one line.');
   }
   const { registration, end } = interner.read(json);
   checkWhole(registration);
-  return new LoggedRegistration(registration, json, completingEnd(registration, json, end));
+  return new LoggedRegistration(registration, json, completingEnd(registration, json, end), memoryBytes);
 }
 
 /**

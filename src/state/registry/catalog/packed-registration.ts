@@ -154,7 +154,9 @@ export class PackedRegistration implements RegistrationHeader, Cacheable {
   /** Works like `unpack`, but bypasses the cache. */
   parse(): Registration {
     const end = this.profile.sharesEnd && endOfText(this.end);
-    return end ? registrationFromParts(this.start, end, this.memoryBytes) : registrationFromJson(this.start + this.end);
+    return end
+      ? registrationFromParts(this.start, end, this.memoryBytes)
+      : registrationFromJson(this.start + this.end, this.memoryBytes);
   }
 }
 

@@ -1,7 +1,7 @@
 import { memoize } from '../../../shared/base/memoize.ts';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
-import type { CheckRecord } from '../../../shared/replicated/checks/checks.ts';
+import type { Check, CheckRecord } from '../../../shared/replicated/checks/checks.ts';
 import { isInGrace, isInMaintenance, shownPresumption } from '../../../shared/replicated/conditions.ts';
 import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
@@ -42,10 +42,12 @@ const records = new RecentMap<Instance, InstanceRecord>(processBudget.records, (
  */
 export const toRecord = memoize(records, newRecord);
 
+type RecordDraft = { -readonly [Field in keyof InstanceRecord]: InstanceRecord[Field] };
+
 /** Works like `toRecord`, but bypasses the cache. Use it for a record that is needed once, or that the caller extends. */
 export function newRecord(instance: Instance): InstanceRecord {
   const { registration, status, lastHeartbeatMs, registeredAtMs, revision, leaseId, maintenance } = instance;
-  const record: InstanceRecord = {
+  const record: RecordDraft = {
     name: registration.name,
     id: registration.id,
     version: registration.version,
@@ -58,37 +60,45 @@ export function newRecord(instance: Instance): InstanceRecord {
     revision,
     lease_id: leaseId,
   };
-  const { leaderToken } = instance;
+  // The optional fields are assigned, because Node.js 20 takes microseconds for each field that follows a spread.
+  if (maintenance) Object.assign(record, shownOf(maintenance));
+  if (isInMaintenance(instance)) record.maintenance = true;
+  const isUsual = isPlain(registration);
+  if (!isUsual) addRegisteredFields(record, instance);
   const presumed = shownPresumption(instance);
-  const in_grace = isInGrace(instance);
-  // The spreads below are slow, and after a restart of the cluster nearly every instance has `presumed`.
-  if (!maintenance && !in_grace && isPlain(registration))
-    return presumed ? Object.assign(record, { presumed }) : record;
+  if (presumed) record.presumed = presumed;
+  if (isInGrace(instance)) record.in_grace = true;
+  const consulName = isUsual ? undefined : consulNameOf(registration);
+  if (consulName) record.consul_name = consulName;
+  return record;
+}
+
+function addRegisteredFields(record: RecordDraft, instance: Instance): void {
+  const { registration, leaderToken } = instance;
   const { checks, source, datacenter, distance } = registration;
-  const consul_name = consulNameOf(registration);
-  return {
-    ...record,
-    ...(maintenance && shownOf(maintenance)),
-    ...(isInMaintenance(instance) && { maintenance: true }),
-    ...copySetFields(registration, optionalClientFields),
-    ...(checks && { checks: checkRecordsOf(instance) }),
-    ...(leaderToken !== undefined && { leader: true, leader_token: leaderToken }),
-    ...(source && { source }),
-    ...(datacenter && { datacenter, distance }),
-    ...(registration.reported?.warning && { warning: true }),
-    ...(presumed && { presumed }),
-    ...(in_grace && { in_grace }),
-    ...(consul_name && { consul_name }),
-  };
+  copySetFields(registration, optionalClientFields, record);
+  if (checks) record.checks = checkRecordsOf(instance);
+  if (leaderToken !== undefined) Object.assign(record, { leader: true, leader_token: leaderToken });
+  if (source) record.source = source;
+  if (datacenter) Object.assign(record, { datacenter, distance });
+  if (registration.reported?.warning) record.warning = true;
 }
 
 function checkRecordsOf({ registration, checks = [] }: Instance): CheckRecord[] {
-  return checks.flatMap(({ status, output, sinceMs }, position) => {
+  const records: CheckRecord[] = [];
+  for (const [position, { status, output, sinceMs }] of checks.entries()) {
     const check = registration.checks?.[position];
-    if (!check) return [];
-    const { headers: _headers, body: _body, ...shown } = check;
+    if (!check) continue;
     const target = shownTarget(check.target);
-    const record = { ...shown, target, status, output: hideSecrets(output), since: formatTimestamp(sinceMs) };
-    return isCheckOfNode(registration, position) ? { ...record, of_node: true } : record;
-  });
+    const state = { target, status, output: hideSecrets(output), since: formatTimestamp(sinceMs) };
+    const record: CheckRecord = Object.assign({}, withoutSecrets(check), state);
+    records.push(isCheckOfNode(registration, position) ? Object.assign(record, { of_node: true }) : record);
+  }
+  return records;
+}
+
+function withoutSecrets(check: Check): Omit<Check, 'headers' | 'body'> {
+  if (!('headers' in check || 'body' in check)) return check;
+  const { headers: _headers, body: _body, ...shown } = check;
+  return shown;
 }
