@@ -1,3 +1,6 @@
+/** Asks for the drained services of a node, whose name the agent appends. The response is nearly always empty. */
+export const drainsQuery = `/v1/agent/checks?filter=${encodeURIComponent('Type==maintenance')}`;
+
 /** A request that the agent itself sends to the cluster. */
 export interface MemberRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';

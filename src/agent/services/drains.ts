@@ -1,6 +1,7 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
 import { SharedWork } from '../../shared/base/runtime/shared-work.ts';
 import type { HostNode } from '../../shared/model/nodes/node-records.ts';
+import { drainsQuery } from '../member-link.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { agentParameter } from './removals.ts';
 
@@ -41,11 +42,11 @@ export class HostDrains {
   async #ask(): Promise<void> {
     const patience = new AbortController();
     const cancel = this.#facilities.after(patienceMs, () => patience.abort());
-    const path = `/v1/agent/checks?${agentParameter(this.#node())}`;
+    const path = `${drainsQuery}&${agentParameter(this.#node())}`;
     const checks = await this.#members
       .send<Record<string, DrainCheck>>({ method: 'GET', path, signal: patience.signal })
       .catch(() => null);
     cancel();
-    if (checks) this.#known = Object.values(checks).filter(({ Type }) => Type === 'maintenance');
+    if (checks) this.#known = Object.values(checks);
   }
 }
