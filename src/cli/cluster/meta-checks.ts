@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { inParallel } from '../../shared/base/in-parallel.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
@@ -22,6 +23,9 @@ type Listed = z.infer<typeof instances>[number];
 /** A warning names at most this many services. */
 const maxNamed = 10;
 
+/** Concurrent reads share the leader's confirmation. With more of them, the responses of large services could fill the memory. */
+const readsAtOnce = 8;
+
 /**
  * Returns a warning for each mistake in the `Meta` and the tags of services, because Consul's API cannot warn when they register.
  * @param limitMs no further service is read after this time
@@ -33,18 +37,19 @@ export async function metaChecks(api: ConsulApi, limitMs: number): Promise<reado
   const unfinished: string[] = [];
   const note = (problem: string, name: string) =>
     having.set(problem, (having.get(problem) ?? new Set<string>()).add(name));
+  // The problems are noted in the order of the names, whichever response comes first.
+  const findings = names.map((name): readonly [name: string, problems: readonly string[]] => [name, []]);
   try {
-    for (const name of names) {
+    await inParallel(names, readsAtOnce, async (name, position) => {
       if (performance.now() > untilMs) throw new Error('There are too many for this --timeout.');
-      const found = await api.read(`/v1/catalog/service/${encodeURIComponent(name)}?consistent`, instances);
-      for (const problem of [...(found?.flatMap(problemsOf) ?? []), ...problemsOfTags(found ?? [])])
-        note(problem, name);
-    }
-    for (const { Node, Meta } of await listNodes(api))
-      for (const problem of nodeMetaProblems(Meta ?? {})) note(problem, `node ${Node}`);
+      const found = (await api.read(`/v1/catalog/service/${encodeURIComponent(name)}?consistent`, instances)) ?? [];
+      findings[position] = [name, [...distinct(found).flatMap(problemsOf), ...problemsOfTags(found)]];
+    });
+    for (const { Node, Meta } of await listNodes(api)) findings.push([`node ${Node}`, nodeMetaProblems(Meta ?? {})]);
   } catch (error) {
     unfinished.push(`Not all services were checked. ${errorText(error)}`);
   }
+  for (const [name, problems] of findings) for (const problem of problems) note(problem, name);
   const texts = [...having].map(([problem, names]) => {
     return `${formatList([...names], { most: maxNamed })}: ${problem}`;
   });
@@ -61,6 +66,11 @@ async function servicesToCheck(api: ConsulApi): Promise<readonly string[]> {
   const [withMeta, withoutMeta] = await Promise.all([list('ServiceMeta is not empty'), list('ServiceMeta is empty')]);
   const tagged = withoutMeta.filter(([, tags]) => tags?.some(environmentOfTag));
   return [...new Set([...withMeta, ...tagged].map(([name]) => name))].sort();
+}
+
+/** The instances of a service mostly have the same `Meta` and tags, and so the same problems. */
+function distinct(listed: readonly Listed[]): readonly Listed[] {
+  return [...new Map(listed.map((each) => [JSON.stringify(each), each])).values()];
 }
 
 async function listNodes(api: ConsulApi): Promise<z.infer<typeof nodes>> {
