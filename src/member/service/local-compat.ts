@@ -25,6 +25,7 @@ import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import type { ConfirmedResults } from './confirmed-results.ts';
 import { ListedNames } from './listed-names.ts';
+import { nodeListView } from './listings/node-list.ts';
 import type { Listings } from './listings.ts';
 import { nameWarnings } from './name-warnings.ts';
 import { explainRefusal, type InstanceCommands } from './writes/instance-commands.ts';
@@ -41,6 +42,7 @@ interface CompatParts {
 
 /** Serves the calls that Consul's API, DNS and xDS make at this member. `LocalRegistry` serves the native calls. */
 export class LocalCompat implements CompatService {
+  readonly nodeList = nodeListView;
   readonly #context: MemberContext;
   readonly #parts: CompatParts;
   readonly #listedNames: ListedNames;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { MemberContext } from '../../../src/member/context/member-context.ts';
+import { nodeListView } from '../../../src/member/service/listings/node-list.ts';
 import { Listings } from '../../../src/member/service/listings.ts';
 import type { ProjectedState } from '../../../src/projections/roster/projected-state.ts';
 import { type ConsulSelection, type Form, forms } from '../../../src/server/api/consul/forms.ts';
@@ -101,6 +102,7 @@ const reads: readonly Read[] = [
   ),
   ...['any', ...statuses].map((state): Read => [{ of: 'everything' }, consulView(forms.state, { state })]),
   [{ of: 'everything' }, consulView(forms.state, { state: 'any', nodeMeta: ['rack:2'], near: '10.0.0.1' })],
+  [{ of: 'everything' }, nodeListView],
   [{ of: 'everything', datacenter: 'us' }, consulView(forms.state, { state: 'any' })],
   ...['', 'ServiceWeights.Passing == 1'].map(
     (filter): Read => [{ of: 'everything' }, consulView(forms.names, { filter })],

@@ -80,7 +80,7 @@ export class FollowedNodes<T> {
     const total = buckets.reduce((sum, [, { length }]) => sum + length, 0);
     // The rows are fixed before the first pause, so that later changes do not affect them.
     const steps = buckets.map(([bucket, slots]) =>
-      slots.length > crowdedRows || this.#firstsOf.has(bucket)
+      (slots.length > crowdedRows && this.#parts.settingEach) || this.#firstsOf.has(bucket)
         ? this.#settingSplit(bucket, slots, catalog.rows.frozen(), update)
         : this.#settingWhole(bucket, fixedRows(catalog, slots, total), update),
     );
@@ -127,11 +127,12 @@ export class FollowedNodes<T> {
       update.outdated.delete(slot);
     }
     const partOf = (instance: Instance): number => partOfSlot(slotOf(instance));
-    return (yield* this.#parts.settingEach(partOf, instances, update.origin, update.peers)).map(slotOf);
+    const setting = this.#parts.settingEach?.(partOf, instances, update.origin, update.peers);
+    return setting ? (yield* setting).map(slotOf) : [];
   }
 
   #changedBuckets(catalog: ReadonlyCatalog, changed: readonly number[]): [bucket: number, slots: number[]][] {
-    const index = rowIndexOf(catalog, byNode);
+    const index = rowIndexOf(catalog, this.#view.nodeIndex ?? byNode);
     const { lookup } = this.#view;
     const narrowing = lookup && rowIndexOf(catalog, lookup.index);
     const isWanted = lookup && narrowing?.testFor(lookup.key);

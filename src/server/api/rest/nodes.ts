@@ -1,6 +1,7 @@
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
-import { NodeList } from '../../../shared/model/nodes/listed-nodes.ts';
+import type { CompatService } from '../../../shared/model/consul/compat-service.ts';
+import { type ListedNode, NodeList } from '../../../shared/model/nodes/listed-nodes.ts';
 import { allNodes } from '../../../shared/model/nodes/node-records.ts';
 import type { ListQuery } from '../../../shared/model/service.ts';
 import { allEnvironments } from '../../../shared/replicated/environment-names.ts';
@@ -12,24 +13,31 @@ import { listNodes } from './contract/read-operations.ts';
 import { listPages } from './list-pages.ts';
 import { show } from './reads.ts';
 
-/** The nodes are derived from the list of instances, so a gateway can serve them too, and a token's limits apply. */
-export const nodeRoutes: readonly Route[] = [
+/** @param view is absent at a gateway, which derives the nodes from the list of instances */
+export const nodeRoutes = (view: CompatService['nodeList'] | undefined): readonly Route[] => [
   route(listNodes, async (request, reply) => {
     refuseOtherParameters(request, listNodes.query);
+    const [{ call }, freshness] = [request, freshnessOf(request)];
     const list = (query: ListQuery) =>
-      request.call.run(operations.list, { ...query, include_environment: allEnvironments }, freshnessOf(request));
-    let latest = await list({ ...allNodes, limit: 1 });
-    const nodes = new NodeList();
-    for await (latest of latest.value.total > 0 ? listPages(list, {}) : []) {
-      await processScheduler.inSlices(adding(latest.value.instances, nodes), request.call);
+      call.run(operations.list, { ...query, include_environment: allEnvironments }, freshness);
+    // The response gets the revision of this first read, so its ETag is never newer than its content.
+    const first = await list({ ...allNodes, limit: 1 });
+    const send = (nodes: readonly ListedNode[]) => show(request, reply, first, ['nodes'], nodes);
+    if (first.value.total === 0) return send([]);
+    if (view) {
+      const { value } = await call.run(operations.listing, { scope: { of: 'everything' }, view }, freshness);
+      return send(value as readonly ListedNode[]);
     }
-    return show(request, reply, latest, ['nodes'], nodes.finish());
+    const nodes = new NodeList((record: InstanceRecord) => record);
+    for await (const { value } of listPages(list, {}))
+      await processScheduler.inSlices(adding(value.instances, nodes), call);
+    return send(nodes.finish());
   }),
 ];
 
-function* adding(records: readonly InstanceRecord[], nodes: NodeList): Sliced<void> {
+function* adding(records: readonly InstanceRecord[], nodes: NodeList<InstanceRecord>): Sliced<void> {
   for (const record of records) {
     if (slice.isOver()) yield;
-    nodes.add(record);
+    nodes.add(record, record);
   }
 }

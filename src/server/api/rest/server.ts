@@ -96,7 +96,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
     ...clusterRoutes,
     ...tokenRoutes,
     ...discoveryRoutes,
-    ...nodeRoutes,
+    ...nodeRoutes(options.compat?.service.nodeList),
     ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint)), {
       hasTls: options.tls !== undefined,
       needsToken: (id) =>
