@@ -1,19 +1,15 @@
-import { finding, longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { finding, type Sliced } from '../../../shared/base/slices.ts';
 import { phrase, timeOf, toSentence, type Wording } from '../../../shared/base/text/phrases.ts';
 import { type Cause, causes } from '../../../shared/model/causes/explanation.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
-import { nearestName } from '../../../shared/replicated/validation/nearest-name.ts';
-import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { isRemoval } from '../../roster/observations.ts';
 import { gapClauseOf, isGap } from './causes.ts';
 import { factsOfRegistry } from './facts.ts';
 import type { Inquiry, Investigation, Sources } from './investigation.ts';
 import type { Account } from './present.ts';
+import { findingSimilar } from './similar-name.ts';
 import { shortlyMs } from './timeline.ts';
-
-/** The most names of services that are compared with an unknown name. */
-const maxComparedNames = 20_000;
 
 /**
  * Says what the history shows for a service that had no outage. For the present, the summary follows the verdict.
@@ -72,18 +68,4 @@ function recordedCauseOf({ state, failure, region }: Verdict): Cause | undefined
   if (!failure || region !== undefined || (state !== 'down' && state !== 'degraded')) return undefined;
   if (failure.kind === 'reboot' || failure.kind === 'restart') return 'deregistration';
   return failure.node === undefined ? causes.find((cause) => cause === failure.kind) : 'node';
-}
-
-function* findingSimilar(catalog: ReadonlyCatalog, service: string): Sliced<string | null> {
-  // Two swapped letters have a distance of 2, which the default allows only in long names.
-  const maxDistance = Math.max(service.length > 3 ? 2 : 1, Math.floor(service.length / 3));
-  let best: string | null = null;
-  let left = maxComparedNames;
-  for (const { name } of catalog.allServices()) {
-    if (left-- === 0) break;
-    if (slice.isOver(longStep / 4)) yield;
-    if (nearestName(service, [name], maxDistance))
-      best = nearestName(service, best ? [best, name] : [name], maxDistance);
-  }
-  return best;
 }

@@ -17,14 +17,18 @@ export function nearestName(
 
 /** Levenshtein's distance: insertions, deletions and replacements of one character. */
 function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replaced = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    row = next;
+  return a.split('').reduce((row, character) => distancesAfter(row, character, b), firstDistances(b))[b.length] ?? 0;
+}
+
+/** Returns the distances between the empty text and each beginning of a name. */
+export const firstDistances = (name: string): readonly number[] => Array.from({ length: name.length + 1 }, (_, j) => j);
+
+/** Takes the distances between a text and each beginning of a name, and returns them for the text with one more character. */
+export function distancesAfter(row: readonly number[], character: string, name: string): readonly number[] {
+  const next = [(row[0] ?? 0) + 1];
+  for (let j = 1; j <= name.length; j++) {
+    const replaced = (row[j - 1] ?? 0) + (character === name[j - 1] ? 0 : 1);
+    next.push(Math.min(replaced, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
   }
-  return row[b.length] ?? 0;
+  return next;
 }
