@@ -43,11 +43,14 @@ export async function runCommandLine(args: readonly string[], streams: CommandIo
     if (error instanceof CommanderError && error.code === 'commander.unknownOption' && args[0]?.startsWith('-')) {
       io.writeError('hint: write options after the command, such as: chora-manifest list --url URL\n');
     }
-    const hint = error instanceof CommanderError && error.code === 'commander.unknownCommand' && hintForUnknown(args);
+    const hint = error instanceof CommanderError && unknownWordCodes.includes(error.code) && hintForUnknown(args);
     if (hint) io.writeError(`hint: ${hint}\n`);
     return report(error instanceof RegistryError ? commandErrorOf(error, url, isUrlGiven) : error, io);
   }
 }
+
+/** Commander reports an unknown subcommand as an excess argument if the command also runs without a subcommand. */
+const unknownWordCodes: readonly string[] = ['commander.unknownCommand', 'commander.excessArguments'];
 
 /** Removes the value from an "unknown option" error, because the value can be a secret and errors end up in logs. */
 function withoutValue(error: string): string {

@@ -240,3 +240,11 @@ it.each([['serve'], ['list'], ['snapshot', 'save', 'backup']])(
     expect(err).not.toContain('my-secret');
   },
 );
+
+it.each([
+  ['nodes list', 'chora-manifest nodes'],
+  ['nodes rm db-1', 'chora-manifest nodes remove NAME'],
+  ['nodes drain db-1', 'chora-manifest drain --node NAME'],
+])('the guess "%s" gets a hint with the right command', async (guess, command) => {
+  expect(await run(guess.split(' '))).toMatchObject({ code: 2, err: expect.stringContaining(`run: ${command}\n`) });
+});
