@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { CommandClient } from '../../../../src/cli/options/command-client.ts';
 import { ManifestClient as GrpcClient } from '../../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { Environment } from '../../../../src/shared/replicated/records.ts';
@@ -235,6 +236,18 @@ test('the clean-up of a preview tells a script, too, that no instance has matche
   const { registry } = await startStaging();
   const outcome = await run(['deregister', '--environment', preview, '--all', '--url', registry.url]);
   expect(outcome).toEqual({ code: 0, out: '', err: `No instance is registered in ${preview}.\n` });
+});
+
+test('the clean-up of a preview ends the claims of its crashes, and downloads no instance of its base', async () => {
+  const { client, start, stop, print } = await startStaging();
+  for (const name of ['billing', 'fraud', 'web']) await start(name, preview);
+  for (const name of ['billing', 'fraud']) await stop(name, preview, 3);
+  const list = vi.spyOn(CommandClient.prototype, 'list');
+  onTestFinished(() => list.mockRestore());
+  await print(`deregister --environment ${preview} --all`);
+  const lists = await Promise.all(list.mock.results.map(({ value }) => value));
+  expect(lists.flat().map(({ id }) => id)).toEqual([`web-${preview}`]);
+  expect((await client.dependencies()).previews).toBeUndefined();
 });
 
 test('status of a preview gives an all-clear only if it has reported no problem', async () => {
