@@ -4,13 +4,8 @@ import { maxFilterComparisons } from '../../src/shared/consul/filter.ts';
 import { maxFilterBytes } from '../../src/shared/listeners/request-head.ts';
 import { maxMissing } from '../../src/shared/model/dependencies.ts';
 import { defaultMaxKeys, greatestMaxKeys } from '../../src/shared/model/keys/key-service.ts';
-import { maxLimit } from '../../src/shared/model/queries/query-parameters.ts';
-import {
-  maxMetadataConditions,
-  maxServices,
-  maxTags,
-  maxWaitMs,
-} from '../../src/shared/model/queries/query-schemas.ts';
+import { maxLimit, maxServices } from '../../src/shared/model/queries/query-parameters.ts';
+import { maxMetadataConditions, maxTags, maxWaitMs } from '../../src/shared/model/queries/query-schemas.ts';
 import { maxChangeBytes } from '../../src/shared/model/sources/source-service.ts';
 import { maxIndexedValues } from '../../src/shared/model/validation/instance-requests.ts';
 import { maxSourceNameCharacters } from '../../src/shared/model/validation/source-requests.ts';

@@ -6,17 +6,12 @@
 import type { NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { environmentOf, isGuarded } from '../../shared/replicated/drains/guard.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
-import {
-  agentCheckId,
-  agentService,
-  isNodeInstance,
-  nodeKey,
-  nodeNameOf,
-} from '../../shared/replicated/nodes/nodes.ts';
+import { agentCheckId, isNodeInstance, nodeKey, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { judgeMinimum } from './minimum.ts';
 import { NodePurposes } from './node-purposes.ts';
+import { findNode } from './node-reads.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
@@ -294,9 +289,7 @@ export class NodeTarget implements RestartTarget {
 
   async #read(): Promise<readonly InstanceRecord[]> {
     const { client, stopped: signal } = this.#restart;
-    this.#exactName ??= (await client.list({ services: [agentService] }, { signal }))
-      .map(nodeNameOf)
-      .find((name) => name?.toLowerCase() === this.#node.toLowerCase());
+    this.#exactName ??= await findNode(client, this.#node, { signal }).then((own) => own && nodeNameOf(own));
     return client.list({ metadata: { [nodeKey]: this.#exactName ?? this.#node } }, { signal });
   }
 }

@@ -6,10 +6,11 @@ import { countOf, environmentOf, minimumOf } from '../../shared/replicated/drain
 import { minimumIn } from '../../shared/replicated/drains/min-up.ts';
 import { workersOf } from '../../shared/replicated/drains/servers.ts';
 import { endpointsOf } from '../../shared/replicated/endpoints.ts';
-import { agentCheckId, isNodeInstance, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
+import { agentCheckId, nodeNameOf } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { findLostPeers, findPeers } from './minimum.ts';
+import { findNode, listServices, listServicesAt } from './node-reads.ts';
 import { recordOf } from './succession.ts';
 import type { DrainClient, DrainRequest, TargetContext } from './target.ts';
 
@@ -24,13 +25,13 @@ export async function refuseSelfRegistered(
   restart?: TargetContext,
 ): Promise<void> {
   if (request.force) return;
-  const records = await client.list();
-  const own = records.find((each) => isNodeInstance(each) && nodeNameOf(each)?.toLowerCase() === node.toLowerCase());
+  const own = await findNode(client, node);
   if (!own) return;
-  const findUnguarded = async (among: readonly InstanceRecord[]) => {
+  const records = await listServicesAt(client, hostsOf(own));
+  const findUnguarded = async (among: readonly InstanceRecord[], listed: readonly InstanceRecord[] = []) => {
     const unguarded: InstanceRecord[] = [];
     for (const record of uncoveredAt(own, among)) {
-      const instances = [...new Set([...among, ...records])].filter(({ name }) => name === record.name);
+      const instances = [...new Set([...among, ...listed])].filter(({ name }) => name === record.name);
       if (
         hasStatedMinimum(record, instances, request) ||
         (restart && (await hasPeerElsewhere(record, instances, own, restart)))
@@ -41,7 +42,10 @@ export async function refuseSelfRegistered(
   };
   if (own.status !== 'up') {
     const { changes } = await client.history({ types: ['expired'], since: own.last_heartbeat, limit: 1_000 });
-    refuseUnheard(own, await findUnguarded(changes.map(recordOf)), records, request);
+    const expired = changes.map(recordOf);
+    const names = expired.flatMap((each) => (isAt(own, each) ? each.name : []));
+    const listed = await listServices(client, names);
+    refuseUnheard(own, await findUnguarded(expired, listed), listed, request);
   }
   const labels = (await findUnguarded(records)).map(({ name, id }) => `${name}/${id}`);
   if (labels.length === 0) return;
@@ -79,9 +83,14 @@ function refuseUnheard(
 }
 
 /** Every machine has the loopback address, so that address shows nothing. */
-function isAt(node: InstanceRecord, { interfaces }: InstanceRecord): boolean {
+function hostsOf(node: InstanceRecord): readonly string[] {
   const hosts = [node.metadata.node_address, nodeNameOf(node)].map((each) => String(each).toLowerCase());
-  return endpointsOf(interfaces).some(({ host }) => hosts.includes(host) && !isLoopback(host));
+  return hosts.filter((host) => host !== '' && !isLoopback(host));
+}
+
+function isAt(node: InstanceRecord, { interfaces }: InstanceRecord): boolean {
+  const hosts = hostsOf(node);
+  return endpointsOf(interfaces).some(({ host }) => hosts.includes(host));
 }
 
 /**

@@ -10,7 +10,7 @@ import type { Run } from './run.ts';
 
 export type DrainClient = Pick<
   ManifestClient,
-  'getInstances' | 'list' | 'catalog' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
+  'getInstances' | 'list' | 'catalog' | 'search' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
 > & { readonly calls: Pick<ManifestClient['calls'], 'health'> & { readonly sources: Pick<SourceService, 'list'> } };
 
 export interface DrainRequest extends DrainGuard {

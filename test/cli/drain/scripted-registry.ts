@@ -194,6 +194,10 @@ export class ScriptedRegistry {
       this.#read((each) => each.name === name && each.id === (instance_id ?? each.id)),
     list: async ({ services, metadata } = {}) =>
       this.#read((each) => services?.includes(each.name) ?? nodeNameOf(each) === metadata?.manifest_node),
+    search: async (text) =>
+      this.#read(({ interfaces = {} }) => Object.values(interfaces).some((address) => address.includes(text))).map(
+        ({ name, id }) => ({ kind: 'instance', service: name, instance: id, match: text }),
+      ),
     history: async ({ instance_id, types } = {}) =>
       ({
         changes: this.#changes.filter(

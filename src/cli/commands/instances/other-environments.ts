@@ -2,9 +2,10 @@
 
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
-import { agentCheckId, isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { agentCheckId, isNodeInstance, nodeKey, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../../../shared/replicated/records.ts';
+import { findNode } from '../../drain/node-reads.ts';
 import { recordOf } from '../../drain/succession.ts';
 import { hasCode } from '../../drain/target.ts';
 import { environmentOfCommand } from '../../options/command-environment.ts';
@@ -44,7 +45,10 @@ export async function refuseDrainOfOthers(
 }
 
 async function refuseNodeOfOthers(client: ManifestClient, node: string, own: Environment): Promise<void> {
-  for (const instance of await readable(client.list())) {
+  const listing = findNode(client, node).then((found) =>
+    client.list(found && { metadata: { [nodeKey]: nodeNameOf(found) ?? node } }),
+  );
+  for (const instance of await readable(listing)) {
     const isHosted = instance.checks?.[0]?.id === agentCheckId && !isNodeInstance(instance);
     if (!isHosted || nodeNameOf(instance)?.toLowerCase() !== node.toLowerCase()) continue;
     // A preview never holds up the drain of a host that it shares with a lasting environment.

@@ -2,7 +2,7 @@ import { status as grpcStatus, type MethodDefinition, type ServiceDefinition } f
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { toTrailer } from '../../../shared/grpc-messages/error-detail.ts';
 import type { FilterMessage } from '../../../shared/grpc-messages/query-messages.ts';
-import { maxServices } from '../../../shared/model/queries/query-schemas.ts';
+import { maxServices } from '../../../shared/model/queries/query-parameters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { Call } from '../call.ts';
 import type { Arrival } from '../call-authorization.ts';

@@ -15,6 +15,7 @@ import {
   catalogFilters,
   changeTypes,
   instanceFilters,
+  maxServices,
   metadataParameters,
   serviceFilters,
 } from './query-parameters.ts';
@@ -23,7 +24,6 @@ import {
   catalogStatus,
   exactVersion,
   maxMetadataConditions,
-  maxServices,
   maxTags,
   querySchemas,
   searchLimit,

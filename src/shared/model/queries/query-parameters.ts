@@ -7,6 +7,12 @@ import type { ClusterWatchQuery, ListQuery } from '../service.ts';
 /** A page of a list or of the history has at most this many entries. */
 export const maxLimit = 1_000;
 
+/** A search returns at most this many hits. */
+export const maxSearchLimit = 100;
+
+/** A filter names at most this many services. */
+export const maxServices = 256;
+
 /**
  * All filters, keyed by the name of their query parameter. The REST API, its reference, the clients and the command
  * line use this table. `filter-help.ts` has their flags and help texts, and `query-schemas.ts` validates the values.

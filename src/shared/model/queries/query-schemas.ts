@@ -6,7 +6,7 @@ import { parseVersionRange } from '../../replicated/queries/filters.ts';
 import { wholeFrom } from '../../replicated/validation/common-schemas.ts';
 import { environmentName, instanceId, serviceName } from '../../replicated/validation/registration-schemas.ts';
 import { parseCursor } from './cursor.ts';
-import { changeTypes, type FilterParameter, maxLimit } from './query-parameters.ts';
+import { changeTypes, type FilterParameter, maxLimit, maxSearchLimit, maxServices } from './query-parameters.ts';
 
 /**
  * The size of a filter is limited, because each condition takes time for every instance and every change, and memory
@@ -14,7 +14,6 @@ import { changeTypes, type FilterParameter, maxLimit } from './query-parameters.
  */
 export const maxMetadataConditions = 16;
 export const maxTags = 16;
-export const maxServices = 256;
 
 export const maxWaitMs = 300_000;
 
@@ -121,7 +120,7 @@ export const catalogStatus = querySchemas.status.exclude(['serving'], {
   error: 'must be "up", "unhealthy", "unknown" or "down". To select by "serving", list instances instead of services',
 });
 
-export const searchLimit = wholeFrom(1, 100);
+export const searchLimit = wholeFrom(1, maxSearchLimit);
 
 /**
  * The catalog accepts only an exact version, because matching a range against all versions of all services would block
