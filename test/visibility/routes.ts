@@ -201,7 +201,7 @@ function consulBodyOf(path: string, { life, node, random }: Topic): unknown {
 
 function consulRoute({ method, path, operation }: { method: string; path: string; operation: Operation }): Route {
   const ofService = /^\/(health\/(service|checks)|catalog\/service|query|agent\/health\/service\/name)\//.test(path);
-  const isOfAgent = path.startsWith('/agent/') && operation !== operations.status;
+  const isOfAgent = path.startsWith('/agent/') && operation !== operations.status && operation !== operations.directory;
   return {
     title: `Consul ${method} ${path}`,
     operation,

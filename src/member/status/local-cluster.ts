@@ -12,6 +12,7 @@ import type {
   ClusterService,
   ClusterStatus,
   HealthReport,
+  MemberDirectory,
   MemberStatus,
   ServedOptions,
   StatusOptions,
@@ -49,6 +50,7 @@ import {
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { limitFindings, type ReadSettings } from './limit-findings.ts';
 import type { LoadMeter } from './load-meter.ts';
+import { directoryOf, shownLeaderOf } from './member-directory.ts';
 import { listMemberPorts } from './member-ports.ts';
 import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
@@ -342,6 +344,10 @@ export class LocalCluster implements ClusterService, Reports {
     );
   }
 
+  directory(): MemberDirectory {
+    return directoryOf(this.#context, this.#reports, this.#parts.founding);
+  }
+
   #statusWith({ raft, reports, members, failuresTolerated }: Membership, findings: readonly Finding[]): ClusterStatus {
     const { settings, facilities, state } = this.#context;
     const { founding } = this.#parts;
@@ -356,9 +362,7 @@ export class LocalCluster implements ClusterService, Reports {
       findings,
       ...(omissions.length > 0 && { xds_omissions: omissions }),
       node: settings.nodeId,
-      // A single member is the Raft leader even while it waits for its cluster. It serves no clients then, so no leader
-      // is shown.
-      leader: raft.role === 'leader' && !founding.isServing ? null : raft.leaderId,
+      leader: shownLeaderOf(raft, founding),
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
       failures_tolerated: failuresTolerated,

@@ -9,7 +9,13 @@ import type { SessionService } from '../../shared/model/keys/session-service.ts'
 import type { LockService } from '../../shared/model/locks/lock-service.ts';
 import type { MemberRole } from '../../shared/model/member-role.ts';
 import type { Invitation } from '../../shared/model/responses/cluster.ts';
-import type { CallOptions, ClusterService, ClusterStatus, ServedRegistry } from '../../shared/model/service.ts';
+import type {
+  CallOptions,
+  ClusterService,
+  ClusterStatus,
+  MemberDirectory,
+  ServedRegistry,
+} from '../../shared/model/service.ts';
 import type { SourceService } from '../../shared/model/sources/source-service.ts';
 import type { Identity, WorkloadIssuers } from './access/identity.ts';
 import type { AnonymousAdmission } from './access/remote-callers.ts';
@@ -22,8 +28,8 @@ export type { Invitation } from '../../shared/model/responses/cluster.ts';
 /** The options that the REST server and the gRPC server share. */
 export interface ApiOptions {
   readonly registry: ServedRegistry;
-  /** Only a member has `briefStatus`, which skips the diagnosis. */
-  readonly cluster: ClusterService & { briefStatus?(): ClusterStatus };
+  /** Only a member has `briefStatus`, which skips the diagnosis, and `directory`, which costs less still. */
+  readonly cluster: ClusterService & { briefStatus?(): ClusterStatus; directory?(): MemberDirectory };
   /** Serves the locks. Without this service, requests about locks get `not_found`. */
   readonly locks?: LockService | undefined;
   /** Serves the sources. Without this service, requests about sources get `not_found`. */

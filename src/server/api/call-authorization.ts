@@ -101,7 +101,7 @@ export class CallAuthorization implements Permissions {
     this.#operation = operation;
     this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
     this.#isIntroduction =
-      (operation === operations.status || operation === operations.whoAmI) &&
+      (operation === operations.status || operation === operations.directory || operation === operations.whoAmI) &&
       this.#arrival.header('authorization') === undefined;
     try {
       const identity = this.#identify(operation);

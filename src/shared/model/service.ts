@@ -310,6 +310,13 @@ export interface StatusOptions extends CallOptions {
   readonly stateHash?: boolean | undefined;
 }
 
+export type ListedMember = Pick<ClusterStatus['members'][number], 'id' | 'voter' | 'reachable' | 'rest_address'>;
+
+/** The part of a status that names the members and their leader. */
+export interface MemberDirectory extends Pick<ClusterStatus, 'leader'> {
+  readonly members: readonly ListedMember[];
+}
+
 /** The requests with which a member reports on itself and on its cluster. */
 export interface ClusterService {
   status(options?: StatusOptions): Promise<ClusterStatus>;

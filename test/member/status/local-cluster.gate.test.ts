@@ -140,7 +140,7 @@ beforeEach(() => {
   context = testContext({
     settings: { nodeId: 'b', version: '2.0.0', ...addresses, heapLimitBytes: 2e9, optionDigests: [1] },
     facilities: { clock, memoryBytes: () => 118_000_000 },
-    raft: { status: () => raft },
+    raft: { status: () => raft, standing: () => raft },
     state: machine.state,
     wholeState: async () => whole.state,
   });
@@ -262,6 +262,23 @@ describe('the status of the cluster', () => {
     founding = { ...founding, isServing: true };
     cluster.heard('a', reportOf());
     expect(await roles()).toEqual([['leader', true], ['follower', true], unreachable, waiting]);
+  });
+
+  test('the directory agrees with the status about peers that are heard, silent, unknown or waiting', async () => {
+    const expectAgreement = async () => {
+      const { leader, members } = await cluster.status();
+      const listed = members.map(({ id, voter, reachable, rest_address }) => ({ id, voter, reachable, rest_address }));
+      expect(cluster.directory()).toEqual({ leader, members: listed });
+    };
+    cluster.heard('c', reportOf({ role: 'follower', restAddress: 'http://c' }));
+    nowMs += 4_000;
+    cluster.heard('a', reportOf());
+    await expectAgreement();
+    founding = { ...founding, isServing: false, isWaiting: () => true };
+    await expectAgreement();
+    raft = raftOf({ role: 'leader', leaderId: 'b' });
+    await expectAgreement();
+    expect(cluster.directory().leader).toBeNull();
   });
 
   test('shows no numbers of the old data directory for a peer that waits with a new one', async () => {

@@ -79,7 +79,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search serviceMetrics sources stateHash status watch watchers whoAmI why',
+      'awaitClaim capabilities catalog dependencies directory figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search serviceMetrics sources stateHash status watch watchers whoAmI why',
     rest:
       'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
       'getMetrics getOverview getPrometheusTargets getService getServiceInstances getServiceMetrics getWatchers listInstances listLocks listNodes listSources search watch whoAmI why',

@@ -3,7 +3,7 @@
 import { longStep, slice } from '../../../shared/base/slices.ts';
 import { gossipMemberOf } from '../../../shared/consul/agent-api.ts';
 import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
-import type { MemberStatus } from '../../../shared/model/service.ts';
+import type { ListedMember } from '../../../shared/model/service.ts';
 import { nodeOf } from '../../../shared/replicated/consul/compat.ts';
 import { endpointOf } from '../../../shared/replicated/endpoints.ts';
 import { agentService } from '../../../shared/replicated/nodes/nodes.ts';
@@ -12,7 +12,7 @@ import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { flagOf } from './requests.ts';
 
-export function serverOf(name: string, member: MemberStatus | undefined, datacenter: string): object {
+export function serverOf(name: string, member: ListedMember | undefined, datacenter: string): object {
   const { host = '', port = 0 } = endpointOf(member?.rest_address ?? '') ?? {};
   return gossipMemberOf({ name, address: host, port, role: 'consul', isAlive: member?.reachable ?? true }, datacenter);
 }

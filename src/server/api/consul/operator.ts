@@ -2,7 +2,7 @@
 
 import { consulVersion } from '../../../shared/consul/agent-api.ts';
 import { keepsUp } from '../../../shared/model/advice/commit-ability.ts';
-import type { ClusterStatus, MemberStatus } from '../../../shared/model/service.ts';
+import type { ClusterStatus, ListedMember, MemberStatus } from '../../../shared/model/service.ts';
 import { endpointOf, endpointText } from '../../../shared/replicated/endpoints.ts';
 
 export interface AutopilotHealth {
@@ -12,7 +12,7 @@ export interface AutopilotHealth {
 }
 
 /** Returns the address by which Consul's API names a member, or an empty text if the address is unknown. */
-export function addressOf(member: MemberStatus | undefined): string {
+export function addressOf(member: ListedMember | undefined): string {
   const endpoint = endpointOf(member?.rest_address ?? '');
   return endpoint ? endpointText(endpoint) : '';
 }
@@ -21,7 +21,7 @@ function serverOf(member: MemberStatus, leader: string | null): object {
   return { ID: member.id, Address: addressOf(member), Leader: member.id === leader, Voter: member.voter };
 }
 
-export function raftConfigurationOf(members: readonly MemberStatus[], leader: string | null): object {
+export function raftConfigurationOf({ members, leader }: ClusterStatus): object {
   const Servers = members.map((member) => ({
     ...serverOf(member, leader),
     Node: member.id,

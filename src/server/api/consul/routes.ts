@@ -17,7 +17,7 @@ import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { isViaAgent } from '../../../shared/listeners/agent-protocol.ts';
 import type { ListingScope } from '../../../shared/model/consul/compat-service.ts';
 import { parseConfirmation, parseHostedInstance } from '../../../shared/model/nodes/hosted-request.ts';
-import type { MemberStatus } from '../../../shared/model/service.ts';
+import type { ClusterStatus, ListedMember } from '../../../shared/model/service.ts';
 import type { CheckResult } from '../../../shared/replicated/checks/checks.ts';
 import { consulKey, keyOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { hashOf } from '../../../shared/replicated/consul/node-instance-key.ts';
@@ -393,25 +393,30 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
   const { datacenter, nodeId } = options;
   const ofMembers = (
     path: string,
-    bodyOf: (members: readonly MemberStatus[], leader: string | null, request: RestRequest) => unknown,
+    bodyOf: (members: readonly ListedMember[], leader: string | null, request: RestRequest) => unknown,
   ) =>
-    route('GET', path, operations.status, async (request, reply) => {
+    route('GET', path, operations.directory, (request, reply) => {
       // Consul ignores `dc` only where it does not ask the servers of a datacenter.
-      if (/^\/(status|operator)\//.test(path)) refuseOtherDatacenter(request, datacenter);
-      const { members, leader } = await request.call.run(operations.status, 'brief');
-      sendJson(reply, bodyOf(members, leader, request));
+      if (path.startsWith('/status/')) refuseOtherDatacenter(request, datacenter);
+      return andThen(request.call.run(operations.directory, undefined), ({ members, leader }) =>
+        sendJson(reply, bodyOf(members, leader, request)),
+      );
     });
-  const addressOfLeader = (members: readonly MemberStatus[], leader: string | null) =>
+  const ofOperator = (path: string, respond: (status: ClusterStatus, reply: RestReply) => void) =>
+    route('GET', `/operator/${path}`, operations.status, (request, reply) => {
+      refuseOtherDatacenter(request, datacenter);
+      return andThen(request.call.run(operations.status, 'brief'), (status) => respond(status, reply));
+    });
+  const addressOfLeader = (members: readonly ListedMember[], leader: string | null) =>
     addressOf(members.find(({ id }) => id === leader));
   return [
     ofMembers('/status/leader', addressOfLeader),
     ofMembers('/status/peers', (members) =>
       members.filter(({ voter }) => voter).flatMap((member) => addressOf(member) || []),
     ),
-    ofMembers('/operator/raft/configuration', raftConfigurationOf),
-    route('GET', '/operator/autopilot/health', operations.status, async (request, reply) => {
-      refuseOtherDatacenter(request, datacenter);
-      const health = autopilotHealthOf(await request.call.run(operations.status, 'brief'));
+    ofOperator('raft/configuration', (status, reply) => sendJson(reply, raftConfigurationOf(status))),
+    ofOperator('autopilot/health', (status, reply) => {
+      const health = autopilotHealthOf(status);
       sendJson(reply.status(health.Healthy ? 200 : 429), health);
     }),
     ofMembers('/catalog/datacenters', () => datacentersOf(options)),

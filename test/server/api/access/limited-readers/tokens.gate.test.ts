@@ -20,7 +20,7 @@ test('exactly these reads are open to limited readers', () => {
     'forLimitedReaders' in operation ? name : [],
   );
   expect(open.sort().join(' ')).toBe(
-    'awaitClaim capabilities follow health history instances instancesOfEach list listing mcpMessage readKeys readKeysAtomically readSessions status watch whoAmI',
+    'awaitClaim capabilities directory follow health history instances instancesOfEach list listing mcpMessage readKeys readKeysAtomically readSessions status watch whoAmI',
   );
 });
 
