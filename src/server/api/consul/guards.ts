@@ -14,6 +14,9 @@ const namespaceParameters = ['ns', 'namespace', 'partition'];
 const peerParameters = ['peer', 'sameness-group'];
 const namespaceHeaders = ['x-consul-namespace', 'x-consul-partition'];
 
+/** A path is normalized unless one of its segments is empty or begins with a dot. */
+const mayBeUnnormalized = /\/[/.]/;
+
 /** Adds the checks that apply to every route. `Fields` checks the namespaces and partitions in a body. */
 export function guarded(route: ServedRoute, options: CompatOptions): ServedRoute {
   const kindOfId = /^\/agent\/(service|check)\/\w+\/\*$/.exec(route.endpoint.path)?.[1] as IdKind | undefined;
@@ -24,6 +27,7 @@ export function guarded(route: ServedRoute, options: CompatOptions): ServedRoute
     handle(request, reply) {
       refuseOtherNamespaces(request);
       refusePeers(request);
+      if (!mayBeUnnormalized.test(request.url)) return route.handle(request, reply);
       if (endsWithName && redirectUnnormalizedRead(request, reply)) return;
       if (!isUnnormalizedWrite(request.method, partsOf(request.url).path)) return route.handle(request, reply);
       if (!kindOfId) throw unnormalizedPath();

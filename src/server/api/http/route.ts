@@ -81,36 +81,61 @@ export interface RoutePath {
   readonly segments: readonly string[];
 }
 
+/** A node in the tree of paths. Each segment of a path leads to the next node. */
+class PathNode {
+  readonly bySegment = new Map<string, PathNode>();
+  ofParameter: PathNode | undefined;
+  readonly byMethod = new Map<string, RoutePath>();
+
+  childFor(segment: string): PathNode {
+    const isParameter = segment.startsWith(':');
+    const child = (isParameter ? this.ofParameter : this.bySegment.get(segment)) ?? new PathNode();
+    if (isParameter) this.ofParameter = child;
+    else this.bySegment.set(segment, child);
+    return child;
+  }
+
+  /** As in Fastify, a fixed segment takes precedence over a parameter. */
+  find(method: string, segments: readonly string[], at: number): RoutePath | undefined {
+    const segment = segments[at];
+    if (segment === undefined) return this.byMethod.get(method);
+    const fixed = this.bySegment.get(segment)?.find(method, segments, at + 1);
+    return fixed ?? (segment === '' ? undefined : this.ofParameter?.find(method, segments, at + 1));
+  }
+
+  /** Finds the longest path that ends with `*`, and whose other segments are fixed. */
+  findWildcard(method: string, segments: readonly string[], at: number): RoutePath | undefined {
+    const segment = segments[at];
+    if (segment === undefined) return undefined;
+    const longer = this.bySegment.get(segment)?.findWildcard(method, segments, at + 1);
+    return longer ?? this.bySegment.get('*')?.byMethod.get(method);
+  }
+}
+
 export class RouteTable {
-  /**
-   * The paths, indexed by their number of segments. As in Fastify, a fixed segment takes precedence over a parameter.
-   */
-  readonly #paths: RoutePath[][] = [];
-  /** The paths that end with `*`, the longest first. */
-  readonly #wildcards: readonly RoutePath[];
+  readonly #root = new PathNode();
 
   constructor(routes: readonly ServedRoute[]) {
-    const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
-    this.#wildcards = paths.filter(({ path }) => path.endsWith('/*')).sort((a, b) => b.path.length - a.path.length);
-    const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
-    for (const each of paths.sort((a, b) => Number(orderOf(a)) - Number(orderOf(b)))) {
-      this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
+    for (const route of routes) {
+      const { method } = route.endpoint;
+      for (const path of pathsOf(route)) {
+        const segments = path.split('/');
+        const { byMethod } = segments.reduce((node, segment) => node.childFor(segment), this.#root);
+        if (!byMethod.has(method)) byMethod.set(method, { route, path, segments });
+      }
     }
   }
 
   find(method: string, segments: readonly string[]): RoutePath | undefined {
-    return this.#paths[segments.length]?.find(
-      (each) => each.route.endpoint.method === method && matchSegments(each.segments, segments),
-    );
+    return this.#root.find(method, segments, 0);
   }
 
   /** Finds the route for a path that `find` does not know, if a route whose path ends with `*` covers it. */
   findByPrefix(method: string, path: string): RoutePath | undefined {
-    const wildcard = this.#wildcards.find(
-      (each) => each.route.endpoint.method === method && path.startsWith(each.path.slice(0, -1)),
-    );
+    const segments = path.split('/');
+    const wildcard = this.#root.findWildcard(method, segments, 0);
     // As in Fastify, a slash at the end does not count.
-    return (wildcard && path.endsWith('/') && this.find(method, path.slice(0, -1).split('/'))) || wildcard;
+    return (wildcard && path.endsWith('/') && this.find(method, segments.slice(0, -1))) || wildcard;
   }
 
   /**
@@ -122,8 +147,4 @@ export class RouteTable {
     const methods = ['DELETE', 'GET', 'HEAD', 'PATCH', 'POST', 'PUT'];
     return methods.filter((method) => this.find(method === 'HEAD' ? 'GET' : method, segments));
   }
-}
-
-function matchSegments(pattern: readonly string[], segments: readonly string[]): boolean {
-  return pattern.every((part, i) => (part.startsWith(':') ? segments[i] !== '' : part === segments[i]));
 }
