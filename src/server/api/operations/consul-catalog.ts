@@ -64,9 +64,10 @@ export class ConsulCatalog {
   }
 
   async register(request: CatalogRegistration): Promise<void> {
-    const [host, listed] = await Promise.all([findNode(this.#compat, this.#node, this.#options), this.#findOwn()]);
+    // Reads that begin together share one round to the leader.
+    const findingHost = findNode(this.#compat, this.#node, this.#options);
+    const [host, listed, services] = await Promise.all([findingHost, this.#findOwn(), this.#findServices()]);
     const before = listed && externalNodeOf(listed);
-    const services = await this.#findServices();
     const existing = before ?? impliedNode(host ? [host] : services);
     const wanted = nodeAfter(request, existing);
     await this.#refuseHiddenNode(request, existing ?? wanted, [host, listed, ...services]);
@@ -182,16 +183,17 @@ export class ConsulCatalog {
     }
   }
 
-  /** Copies the node into its services. It repeats that if another request has changed the node meanwhile. */
+  /** Copies the node into its services. It repeats that if it may have overwritten the copies of a newer node. */
   async #updateCopies(): Promise<void> {
     let copied: ExternalNode | undefined;
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
-      const listed = await this.#findOwn();
+      const [listed, services] = await Promise.all([this.#findOwn(), this.#findServices()]);
       const node = listed && externalNodeOf(listed);
-      if (!node || isSameNode(copied, node)) return;
-      const outdated = outdatedAmong(await this.#findServices(), node);
-      for (const { id } of definitionsOf(outdated.filter(({ registration }) => this.#mayChange(registration))))
-        await this.#agent.update(id, (service) => atNode(service, node));
+      if (!node || (copied && isSameNode(copied, node))) return;
+      const outdated = outdatedAmong(services, node).filter(({ registration }) => this.#mayChange(registration));
+      // A request that changes the node later finds the services of this request, and updates their copies itself.
+      if (outdated.length === 0) return;
+      for (const { id } of definitionsOf(outdated)) await this.#agent.update(id, (service) => atNode(service, node));
       copied = node;
     }
   }
