@@ -3,6 +3,7 @@
 import {
   importRecordPrefix,
   omitsImportRecords,
+  sortedWithoutImportRecords,
   withoutImportRecords,
 } from '../../../shared/model/keys/import-records.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
@@ -42,7 +43,7 @@ export async function readKeys(
   // A query outside of the caller's prefixes is not run. Its index and `isFiltered` would reveal which keys exist.
   const isInReach = canFindAny(identity, query);
   const found = await requireKeys(services).read(isInReach ? withVisibleFolders(query, identity) : nothing, options);
-  const listed = withoutImportRecords(found.entries, [query.key]);
+  const listed = sortedWithoutImportRecords(found.entries, query.key);
   const entries = mayReadKey(identity, query.key) ? listed : listed.filter(({ key }) => mayReadKey(identity, key));
   return { ...found, entries, isFiltered: !isInReach || entries.length < listed.length };
 }

@@ -17,6 +17,17 @@ export function withoutImportRecords<Entry extends { readonly key: string }>(
   return omitsImportRecords(askedKeys) ? entries.filter(({ key }) => !isRecord(key)) : entries;
 }
 
+/** Works like `withoutImportRecords` for entries that are sorted by key, and reads none of the entries behind the records. */
+export function sortedWithoutImportRecords<Entry extends { readonly key: string }>(
+  entries: readonly Entry[],
+  askedKey: string,
+): readonly Entry[] {
+  if (!omitsImportRecords([askedKey])) return entries;
+  const start = entries.findIndex(({ key }) => key >= importRecordPrefix);
+  const end = entries.findIndex(({ key }) => key >= importRecordPrefix && !isRecord(key));
+  return start === end ? entries : entries.toSpliced(start, (end === -1 ? entries.length : end) - start);
+}
+
 export function omitsImportRecords(askedKeys: readonly string[]): boolean {
   return askedKeys.some((key) => importRecordPrefix.startsWith(key)) && !askedKeys.some(isRecord);
 }

@@ -52,6 +52,14 @@ describe('values', () => {
   });
 });
 
+test('a list of hundreds of names has each name once', async () => {
+  const keys = Array.from({ length: 300 }, (_, i) => `hundreds/${1_000 + i}`);
+  const steps = keys.map((Key) => ({ Verb: 'set', Key }));
+  for (const start of [0, 100, 200]) await send('PUT', 'txn', transactionOf(...steps.slice(start, start + 100)));
+  expect(await read('hundreds/?keys')).toEqual(keys);
+  expect(await read('hundreds/?keys&separator=/')).toEqual(keys);
+});
+
 test('a prefix is plain text, and a separator cuts the names', async () => {
   for (const key of ['dx', 'd/b/2', 'd/b/1', 'd/a', 'd/', 'D']) await put(key);
   expect(await read('d?keys')).toEqual(['d/', 'd/a', 'd/b/1', 'd/b/2', 'dx']);

@@ -10,6 +10,9 @@ import type { RestReply } from '../../http/route.ts';
 /** A longer response is sent in parts of about this size, so that it neither blocks the event loop nor fills the heap. */
 const bytesPerPart = 256 * 1024;
 
+/** One call of `JSON.stringify` for many names costs much less than a call for each name. */
+const namesPerGroup = 128;
+
 export function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }
@@ -38,14 +41,24 @@ export function sessionJson(session: Session, rights?: SessionRights): string {
   });
 }
 
-/** Cuts each key after the first separator behind the prefix. The entries are sorted, so equal names are neighbours. */
-export function* namesIn(entries: readonly KeyEntry[], prefix: string, separator: string): Generator<string> {
+/** Sends the keys, each cut after the first separator behind the prefix. */
+export function sendNames(reply: RestReply, entries: readonly KeyEntry[], prefix: string, separator: string): void {
+  sendList(reply, groupsOfNames(entries, prefix, separator), (names) => JSON.stringify(names).slice(1, -1));
+}
+
+/** The entries are sorted, so the keys of a folder are neighbours. */
+function* groupsOfNames(entries: readonly KeyEntry[], prefix: string, separator: string): Generator<string[]> {
+  let names: string[] = [];
   let last: string | undefined;
   for (const { key } of entries) {
-    const name = folderOf(key, prefix, separator) ?? key;
-    if (name !== last) yield name;
-    last = name;
+    const folder = folderOf(key, prefix, separator);
+    if (folder !== undefined && folder === last) continue;
+    last = folder;
+    if (names.push(folder ?? key) < namesPerGroup) continue;
+    yield names;
+    names = [];
   }
+  if (names.length > 0) yield names;
 }
 
 /** Sends a JSON array, with `before` and `after` around it. A long array is sent as a stream. */

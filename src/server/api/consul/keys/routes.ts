@@ -18,7 +18,7 @@ import {
   valuesOf,
 } from '../requests.ts';
 import { bodyOf, protectedRoute } from './protected-route.ts';
-import { bufferOf, entryJson, namesIn, sendList } from './responses.ts';
+import { bufferOf, entryJson, sendList, sendNames } from './responses.ts';
 import { indexOf, maxTransactionBytes, parseTransaction, sessionIdOf, unsigned64 } from './transaction-body.ts';
 
 const keysPath = '/v1/kv/';
@@ -118,7 +118,7 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
   } else if (!first) {
     reply.status(404).send();
   } else if (namesOnly) {
-    sendList(reply, namesIn(entries, key, separator), (name) => JSON.stringify(name));
+    sendNames(reply, entries, key, separator);
   } else if (has(request, 'raw') && !isPrefix) {
     reply.type('text/plain; charset=utf-8').send(bufferOf(first.value));
   } else {
