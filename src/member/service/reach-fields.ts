@@ -113,10 +113,12 @@ function withReachFields<Shown extends Placeable>(
   const isReachedBy = (asking: Caller) => isWithin(reachOf(asking, [placed], claims), placed);
   const namesCaller = caller !== 'plain' && (isContested || !isReachedBy(caller) || !isReachedBy('plain'));
   if (!isContested && !shared_with && !namesCaller) return record;
-  return {
-    ...record,
-    ...(isContested && { claims }),
-    ...(shared_with && { shared_with }),
-    ...(namesCaller && { caller }),
-  };
+  // A spread would give each copy a hidden class of its own in V8.
+  return Object.assign(
+    {},
+    record,
+    isContested && { claims },
+    shared_with && { shared_with },
+    namesCaller && { caller },
+  );
 }

@@ -23,7 +23,7 @@ const instancesTag = (1 << 3) | 2;
 const slabs = new Slabs();
 
 const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =>
-  slabs.copy(instance.serialize({ ...registration, ...lease })),
+  slabs.copy(instance.serialize(Object.assign({}, registration, lease))),
 );
 
 /** Caches each record's encoding as an element of `instances`, including the tag and the length. */

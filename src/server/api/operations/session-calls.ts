@@ -200,6 +200,6 @@ export function sessionRightsOf(sessions: SessionService, identity: Identity): (
 }
 
 function requireCompat({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {
-  if (compat?.sessions) return { ...compat, sessions: compat.sessions };
+  if (compat?.sessions) return compat as CompatOptions & { readonly sessions: SessionService };
   throw new RegistryError('not_found', 'A gateway has no sessions. Send the request to a member.');
 }
