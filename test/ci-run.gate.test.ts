@@ -39,7 +39,7 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
   const write = (name: string, body: string) =>
     writeFileSync(join(directory, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
   try {
-    for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3'])
+    for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3', 'go'])
       write(name, `echo "${name} $*" | tee -a "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
     write('id', 'echo 0');
     write('node', `echo ${node}`);
