@@ -31,14 +31,13 @@ function optionalJson(record: InstanceRecord): string {
   return json && `,${json}`;
 }
 
-const elements = new EncodingCache<InstanceRecord>(processBudget.recordEncodings);
-
 /**
- * Returns a record's JSON with a leading comma. The bytes are cached, because clients request the same lists repeatedly
- * while most records stay the same.
+ * The function returns a record's JSON with a leading comma. The bytes are cached, because clients request the same lists
+ * repeatedly while most records stay the same.
  */
-function elementBytes(record: InstanceRecord): Buffer {
-  return elements.get(record) ?? elements.keep(record, Buffer.from(`,${recordJson(record)}`));
+function cachingElements(maxBytes: number): (record: InstanceRecord) => Buffer {
+  const elements = new EncodingCache<InstanceRecord>(maxBytes);
+  return (record) => elements.get(record) ?? elements.keep(record, Buffer.from(`,${recordJson(record)}`));
 }
 
 const shortTexts = new WeakMap<InstanceRecord, string>();
@@ -56,4 +55,13 @@ function textOf(record: InstanceRecord): string {
 }
 
 /** Whole records, as `JSON.stringify` writes them. */
-export const recordsJson: ElementJson<InstanceRecord> = { one: textOf, next: elementBytes };
+export const recordsJson: ElementJson<InstanceRecord> = {
+  one: textOf,
+  next: cachingElements(processBudget.recordEncodings),
+};
+
+/** Works like `recordsJson` for a list of several pages. */
+export const pagedRecordsJson: ElementJson<InstanceRecord> = {
+  one: textOf,
+  next: cachingElements(processBudget.pagedEncodings),
+};

@@ -27,7 +27,8 @@ const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =
 );
 
 /** Caches each record's encoding as an element of `instances`, including the tag and the length. */
-const elements = new EncodingCache<InstanceRecord>(processBudget.recordEncodings);
+const usualElements = new EncodingCache<InstanceRecord>(processBudget.recordEncodings);
+const pagedElements = new EncodingCache<InstanceRecord>(processBudget.pagedEncodings);
 
 /** The optional fields that `recordBytes` does not encode by name. */
 const otherFields = optionalShownFields.filter(
@@ -94,6 +95,7 @@ export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[]
 
 function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sliced<Buffer> {
   const pieces: Uint8Array[] = [bytesOfFacts(facts)];
+  const elements = (facts.total ?? 0) > records.length ? pagedElements : usualElements;
   for (const record of records) {
     const known = elements.get(record);
     const element =

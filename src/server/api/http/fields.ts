@@ -4,7 +4,7 @@ import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { type ShownField, shownFields } from '../../../shared/replicated/stored/fields.ts';
 import { parseWith } from '../../../shared/replicated/validation/validation.ts';
 import type { ElementJson } from '../encoding.ts';
-import { recordsJson } from '../record-json.ts';
+import { pagedRecordsJson, recordsJson } from '../record-json.ts';
 import { fieldsSchema } from '../rest/contract/record-fields.ts';
 import { elementJson } from './sliced-json.ts';
 
@@ -27,8 +27,9 @@ export function parseFields(raw: Raw): readonly ShownField[] | null {
 /**
  * Returns an encoder that writes only these fields of each record.
  * @param fields the result of `parseFields`
+ * @param isPaged whether the records are one of several pages
  */
-export function jsonWith(fields: readonly ShownField[] | null): ElementJson<InstanceRecord> {
-  if (fields === null) return recordsJson;
+export function jsonWith(fields: readonly ShownField[] | null, isPaged = false): ElementJson<InstanceRecord> {
+  if (fields === null) return isPaged ? pagedRecordsJson : recordsJson;
   return elementJson((record) => JSON.stringify(Object.fromEntries(fields.map((name) => [name, record[name]]))));
 }

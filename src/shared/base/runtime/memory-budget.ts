@@ -56,6 +56,11 @@ export interface MemoryBudget {
    * records, and as much again for replaced ones.
    */
   readonly recordEncodings: number;
+  /**
+   * The limit for the cached encodings of records in lists of several pages, for JSON and for protobuf separately. An encoding
+   * stays only as long as `objects` keeps its registration, so this memory is used only while clients repeat such a list.
+   */
+  readonly pagedEncodings: number;
   /** The limit for cached responses of DNS and of Consul's API. */
   readonly listings: number;
   /** The limit for the cache that lets instances with equal metadata share it. */
@@ -84,6 +89,7 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     records: Math.min(8 * mebibyte, heapBytes / 32),
     encodings: Math.min(8 * mebibyte, heapBytes / 32),
     recordEncodings: Math.min(16 * mebibyte, heapBytes / 16),
+    pagedEncodings: heapBytes / 16,
     listings: heapBytes / 64,
     sharedMetadata: Math.min(8 * mebibyte, heapBytes / 64),
     taskIndex: heapBytes / 16,
