@@ -98,10 +98,12 @@ export function nodeKeyOf({ service, instance: { registration } }: CatalogEntry)
 export function toNode(entry: CatalogEntry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
   if (!isHosted(entry.instance.registration))
-    return { ...node, ...shownDetailsOf(entry), Meta: nodeMetaOf(entry.instance.registration) };
-  const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
-  const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
-  return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry.instance.registration) };
+    return Object.assign(node, shownDetailsOf(entry), { Meta: nodeMetaOf(entry.instance.registration) });
+  const { Address } = node;
+  const TaggedAddresses = isIPv6(Address)
+    ? { lan: Address, lan_ipv6: Address, wan: Address, wan_ipv6: Address }
+    : { lan: Address, lan_ipv4: Address, wan: Address, wan_ipv4: Address };
+  return Object.assign(node, { TaggedAddresses, Meta: nodeMetaOf(entry.instance.registration) });
 }
 
 /** A source can write any value into the details of its copies, so only the known fields are shown. */
@@ -136,16 +138,45 @@ export function toService(entry: CatalogEntry) {
 export function toRegisteredService(entry: CatalogEntry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
   const { Node: _node, NodeDetails: _details, ...others } = entry.service.others;
-  const Weights = { Passing: weights.passing, Warning: weights.warning };
-  const own = { ID: id, Service: name, Tags: tags, Address: address, Port: port, Meta: meta, Weights };
-  return { ...own, EnableTagOverride: false, ...others, Connect: {}, ...indexesOf(entry) };
+  return {
+    ID: id,
+    Service: name,
+    Tags: tags,
+    Address: address,
+    Port: port,
+    Meta: meta,
+    Weights: { Passing: weights.passing, Warning: weights.warning },
+    EnableTagOverride: false,
+    ...others,
+    Connect: {},
+    ...indexesOf(entry),
+  };
 }
 
+/** The fields of a service that an entry of the catalog does not show with the prefix `Service`. */
+const unprefixed: ReadonlySet<string> = new Set(['Service', 'CreateIndex', 'ModifyIndex']);
+
+/** A filter of `catalog/services` needs this entry for every instance, so it is built without intermediate copies. */
 export function toCatalogEntry(entry: CatalogEntry) {
-  const { Meta: NodeMeta, ...node } = toNode(entry);
-  const { Service: Name, CreateIndex, ModifyIndex, ...service } = toService(entry);
-  const prefixed = Object.entries({ Kind: '', Name, ...service }).map(([field, value]) => [`Service${field}`, value]);
-  return { ...node, NodeMeta, ...Object.fromEntries(prefixed), CreateIndex, ModifyIndex };
+  const { ID, Node, Address, Datacenter, TaggedAddresses, Meta: NodeMeta } = toNode(entry);
+  const service = toService(entry);
+  const shown = {
+    ID,
+    Node,
+    Address,
+    Datacenter,
+    TaggedAddresses,
+    CreateIndex: service.CreateIndex,
+    ModifyIndex: service.ModifyIndex,
+    NodeMeta,
+    ServiceKind: '',
+    ServiceName: service.Service,
+    ServiceID: service.ID,
+    ServiceTags: service.Tags,
+  };
+  for (const [field, value] of Object.entries(service))
+    if (!unprefixed.has(field)) (shown as Record<string, unknown>)[`Service${field}`] = value;
+  return shown;
 }
 
 /** Returns the checks of an instance's node, sorted by id. */
