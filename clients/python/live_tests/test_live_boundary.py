@@ -86,7 +86,8 @@ class LiveBoundary(unittest.TestCase):
         client, qa = self.writer, "staging-qa"
         for overview in client.get_overview(environment=qa), asyncio.run(client.get_overview_async(environment=qa)):
             self.assertEqual((overview["environment"], overview["services"], overview["instances"]), (qa, 2, 2))
-            self.assertEqual([(each["service"], each["kind"]) for each in overview["problems"]], [("live-mock", "missing")])
+            kinds = {each["service"]: each["kind"] for each in overview["problems"]}
+            self.assertEqual(kinds, {"live-mail": "missing", "live-mock": "missing"})
         for graph in client.get_dependencies(environment=qa), asyncio.run(client.get_dependencies_async(environment=qa)):
             self.assertEqual([each["to"] for each in graph["edges"]], ["live-mail", "live-mock", "live-stock"])
         needs = asyncio.run(client.get_dependencies_async("live-shop", environment="prod"))["dependencies"]

@@ -31,6 +31,10 @@ from chora_manifest_client import ManifestClient
 client = ManifestClient(sys.argv[2].replace("127.0.0.1", "localhost"))  # a name, to be looked up
 def say(text):
     os.write(1, (text + "\\n").encode())
+def idle():
+    # Python runs the handler of a signal that arrives just before a sleep only after that sleep.
+    for _ in range(600):
+        time.sleep(0.05)
 async def serve_async():
     async with client.registered_async("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
         say("ready")
@@ -617,7 +621,7 @@ class Programs(Base):
         program = """
 with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
     say("ready")
-    time.sleep(30)
+    idle()
 """
         self.assertEqual(self.signalled(program, signal.SIGTERM), -signal.SIGTERM)
         self.assertEqual((self.registry.listed, self.complaints), ({}, ""))
@@ -627,7 +631,7 @@ with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
 try:
     with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
         say("ready")
-        time.sleep(30)
+        idle()
 except KeyboardInterrupt:
     sys.exit(7)
 """

@@ -13,6 +13,7 @@ from typing import Any, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from .. import clock
 from .._version import __version__
 from ..choosing import refusal_of, unset_caller_for, used_records
+from ..environment_names import base_of
 from ..reach import reached_records
 from ..records import FigureValues, ServiceRecord
 from .dependencies import dependents_of, levels_of, needs_of, reachable_from
@@ -273,8 +274,8 @@ class RestReads:
         by_name = self._found_in(environment)
         own = [each for each in self.state.find(Filter()) if environment in (None, _environment_of(each))]
         statuses, needs = [record["status"] for record in own], needs_of(own)
-        # Only production raises an alarm for a service that runs elsewhere.
-        listed = by_name if environment == "production" else self._by_name(Filter())
+        # A preview raises no alarm for a service that runs elsewhere.
+        listed = self._by_name(Filter()) if environment and base_of(environment) else by_name
         missing = {name for names in needs.values() for name in names} - set(listed)
         problems = problems_of(by_name, {name: dependents_of(name, needs) for name in (*by_name, *missing)})
         return self._shown(call, {
