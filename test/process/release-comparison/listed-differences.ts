@@ -23,6 +23,12 @@ const bodyOf = (response: unknown): unknown => (response as { body?: unknown }).
 export const listedDifferences: readonly Pattern[] = [
   ...reportDifferences,
   {
+    path: /^body$/,
+    when: ({ released, built }) => built === String(released).replace(/\.$/, ', without quotes.'),
+    reason: 'The release did not say why it refused a number in quotes.',
+    needsAgent: true,
+  },
+  {
     title: /^Consul GET \/query\/.+\/execute$/,
     path: /./,
     when: ({ responses }) =>

@@ -28,6 +28,16 @@ function hasMoreMissing({ responses }: Difference): boolean {
   return countIn(responses?.built) > countIn(responses?.released);
 }
 
+/** MCP gives a verdict as a word or a phrase. */
+function namesMoreMissing({ responses }: Difference): boolean {
+  const countIn = (response: unknown): number =>
+    JSON.stringify(response ?? null).match(/"missing( in [\w-]+)?"/g)?.length ?? 0;
+  return countIn(responses?.built) > countIn(responses?.released);
+}
+
+const missingReason =
+  'The release raised no alarm if a dependency ran only in an environment that its dependent does not reach.';
+
 const isOmitted = ({ built }: Difference): boolean => built === undefined;
 
 const isFewer = ({ released, built }: Difference): boolean =>
@@ -65,7 +75,14 @@ export const reportDifferences: readonly Pattern[] = [
   {
     path: /\.(verdict\.|problems(\[|_total$)|services_missing$)/,
     when: hasMoreMissing,
-    reason: 'The release raised no alarm if a dependency ran only in an environment that its dependent does not reach.',
+    reason: missingReason,
+    needsEnvironments: true,
+  },
+  {
+    title: /^MCP (list_services|get_service|cluster_status|resources\/read)$/,
+    path: /^body\.(problems\[|(services\[\]\.)?(problem|verdict|min_up)$)/,
+    when: namesMoreMissing,
+    reason: missingReason,
     needsEnvironments: true,
   },
   {
