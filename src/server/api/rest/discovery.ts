@@ -1,6 +1,7 @@
 import { parseInstanceFilter } from '../../../shared/model/queries/queries.ts';
 import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
 import type { InstancePage, ListQuery, ReadResponse } from '../../../shared/model/service.ts';
+import { datacenterOf, localDatacenter } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { freshnessOf, queryOf } from '../http/requests.ts';
@@ -16,7 +17,8 @@ import { conditions, show } from './reads.ts';
 export const discoveryRoutes: readonly Route[] = [
   route(getPrometheusTargets, async (request, reply) => {
     const filter = parseInstanceFilter(queryOf(request), [...serviceFilters, 'consistency']);
-    const pages = listPages(createPageReader(request), filter);
+    const read = createPageReader(request);
+    const pages = listPages((query) => read(narrowedToTargets(query)), filter);
     // The first page provides the revision for the headers. If a later page fails, the connection is closed, so that
     // Prometheus does not use an incomplete list.
     const first = await pages.next();
@@ -26,6 +28,16 @@ export const discoveryRoutes: readonly Route[] = [
     return show(request, reply, first.value, ['prometheus', conditions(filter)], body);
   }),
 ];
+
+/**
+ * Lets the index of interfaces find the first page, so that a few targets cost little in a large registry. Later pages go
+ * without the condition, because counting its matches can take a scan for each page. So does a read of other regions, in
+ * which all instances decide which region is the nearest.
+ */
+function narrowedToTargets(query: ListQuery): ListQuery {
+  if (query.cursor || datacenterOf(query) !== localDatacenter) return query;
+  return { ...query, interface: query.interface ?? 'REST' };
+}
 
 /**
  * Monitoring is needed most during an outage. So a request that names no consistency gets a stale read if the

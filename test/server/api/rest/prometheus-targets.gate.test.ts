@@ -201,6 +201,30 @@ test('without a leader the targets come from a stale read, unless the request as
   }
 });
 
+test.each([
+  ['', ['REST', undefined]],
+  ['?interface=gRPC', ['gRPC', 'gRPC']],
+  ['?datacenter=nearest', [undefined, undefined]],
+])('only the first page of local targets is narrowed to the REST interface: "%s"', async (query, expected) => {
+  const asked: ListQuery[] = [];
+  const registry = {
+    async list(page: ListQuery) {
+      const next = asked.push(page) === 1 ? cursorAfter(record) : null;
+      return { value: { instances: [record], total: 2, next }, revision: 7, leader: 'node-1', staleness_ms: null };
+    },
+  } as unknown as ApiOptions['registry'];
+  const cluster = {} as ApiOptions['cluster'];
+  const logger = createLogger('silent');
+  const app = createRestServer({ registry, cluster, authToken: null, passTokenOn: false, logger });
+  try {
+    const url = await app.listen({ port: 0, host: '127.0.0.1' });
+    expect(await (await fetch(`${url}/v1/sd/prometheus${query}`)).json()).toHaveLength(2);
+    expect(asked.map((page) => page.interface)).toEqual(expected);
+  } finally {
+    await app.close();
+  }
+});
+
 test('a long list whose end cannot be confirmed is broken off, not cut short', async () => {
   const page = { instances: [record], total: 9, next: cursorAfter(record) };
   const pages = [page, null];
