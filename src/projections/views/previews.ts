@@ -43,7 +43,7 @@ export function* listingPreviews(
   const nodes = new Map<Environment, ServiceNode[]>();
   const oldestMs = new Map<Environment, number>();
   const outside: ServiceNode[] = [];
-  const running = [...(yield* takingCensus(catalog)).inPreviews].filter(isWanted);
+  const running = catalog.hasFurtherEnvironments ? [...(yield* takingCensus(catalog)).inPreviews].filter(isWanted) : [];
   const lost = [...records.rosters.claims.ofPreviews].filter(({ service }) => isWanted(service));
   for (const name of new Set([...running, ...lost.map(({ service }) => service)])) {
     const service = beyondPreviews(catalog.service(name));
