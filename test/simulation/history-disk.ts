@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import { pino } from 'pino';
 import type { Database } from '../../src/projections/history/archive/archive-pages.ts';
 import { EventArchive } from '../../src/projections/history/archive/event-archive.ts';
@@ -39,13 +40,15 @@ export class HistoryDisk {
     for (const batch of this.#unsynced) this.#apply(batch);
     const later = <T>(work: () => T): Promise<T> =>
       new Promise((resolve) => process.clock.after(this.#random.around(1), () => resolve(work())));
+    const events = new EventEmitter();
     const write = (batch: readonly Operation[]): Promise<void> =>
       later(() => {
         if (!process.act()) return never<void>();
         this.#unsynced.push(batch);
-        return this.#apply(batch);
+        this.#apply(batch);
+        return void events.emit('write', batch);
       }).then();
-    const database = {
+    const database = Object.assign(events, {
       location: '',
       get: (key: string) => later(() => this.#values.get(key)),
       keys: (range: Range) => ({ all: () => later(() => this.#keysIn(range)) }),
@@ -57,7 +60,7 @@ export class HistoryDisk {
       clear: (range: Range = {}) => write(this.#keysIn(range).map((key) => ({ type: 'del', key }))),
       approximateSize: async () => 0,
       compactRange: async () => {},
-    };
+    });
     return new EventArchive(() => database as unknown as Database, pino({ level: 'silent' }), {
       clock: process.clock,
       freeBytes: async () => 2 ** 40,

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { OneAtATime } from '../../../shared/base/runtime/one-at-a-time.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
-import { decodeIndexRow, type IndexRow } from '../event-index.ts';
+import type { IndexRow } from '../event-index.ts';
 import { decodeEvents } from '../event-page.ts';
 import { isKept } from '../omitted-events.ts';
 import {
@@ -10,13 +10,13 @@ import {
   type Events,
   eventsPerPage,
   fillsPage,
-  indexKeyOf,
   keyOf,
   maxPageBytes,
   memoryOfEvents,
   pagesOf,
   unsealed,
 } from './archive-pages.ts';
+import { StoredIndex } from './stored-index.ts';
 import { WaitingEvents } from './waiting-events.ts';
 
 interface Selection {
@@ -47,6 +47,7 @@ export abstract class ArchiveReader {
   readonly #maxRecentBytes: number;
   readonly #recentPages: Events[] = [];
   #recentBytes = 0;
+  #index: StoredIndex | undefined;
   /** The recent results of `pageOf` for a single name. An explanation reads each of them several times. */
   #selections: RecentMap<string, Selection>;
   /** The first revisions of the gaps that the log has reported. */
@@ -56,7 +57,7 @@ export abstract class ArchiveReader {
   /** Reads run one at a time, so that most waiting readers find their page in the cache. */
   readonly #reads = new OneAtATime();
 
-  /** @param maxRecentBytes the limit for the estimated heap of the cached pages, and again of the cached selections */
+  /** @param maxRecentBytes the limit for the estimated heap of each cache: the pages, the selections and the index */
   constructor(logger: Logger, maxRecentBytes: number) {
     this.logger = logger;
     this.#maxRecentBytes = maxRecentBytes;
@@ -65,6 +66,19 @@ export abstract class ArchiveReader {
 
   get lastRevision(): number {
     return this.storedRevision + this.waiting.length;
+  }
+
+  protected attach(database: Database): Database {
+    this.detach();
+    this.database = database;
+    this.#index = new StoredIndex(database, this.#maxRecentBytes);
+    return database;
+  }
+
+  protected detach(): void {
+    this.database = null;
+    this.#index?.close();
+    this.#index = undefined;
   }
 
   forgetRecentPages(): void {
@@ -89,14 +103,13 @@ export abstract class ArchiveReader {
    * row.
    */
   index(before: number, limit: number, client?: string): Promise<readonly IndexRow[]> {
-    const range = { gte: indexKeyOf(0), lt: indexKeyOf(before), reverse: true, limit, highWaterMarkBytes: 1024 ** 2 };
     return this.#reads.run(client, async () => {
       // Rows outside the current range are skipped: they belong to outdated events that are not deleted yet.
       const lastRevision = this.storedRevision;
       const isCurrent = (row: IndexRow) => row.firstRevision > this.startRevision && row.lastRevision <= lastRevision;
       try {
-        const found = (await this.database?.iterator(range).all()) ?? [];
-        return found.map(([key, value]) => decodeIndexRow(Number(key.slice(1)), unsealed(value))).filter(isCurrent);
+        const rows = await this.#index?.rows(this.startRevision, Math.min(before, lastRevision + 1), limit);
+        return rows?.filter(isCurrent) ?? [];
       } catch (error) {
         this.logger.warn({ err: error }, 'the index of the stored history is damaged: searches take longer');
         return [];

@@ -121,10 +121,10 @@ export class EventArchive extends ArchiveReader {
   }
 
   async open(): Promise<void> {
-    this.database = this.#openDatabase();
+    const database = this.attach(this.#openDatabase());
     try {
-      this.#cluster = (await this.database.get(clusterKey))?.toString();
-      this.#restarts = new MassRestarts(this.#limits.omittedBytes, await readRestarts(this.database));
+      this.#cluster = (await database.get(clusterKey))?.toString();
+      this.#restarts = new MassRestarts(this.#limits.omittedBytes, await readRestarts(database));
       // The instances of a stored restart may still return, and their changes are then omitted too.
       if (this.#restarts.stored().departures.length > 0) this.#forgetOmittedLater();
       const [first] = await this.#firstPage();
@@ -398,7 +398,7 @@ export class EventArchive extends ArchiveReader {
       try {
         await work(this.database);
       } catch (error) {
-        this.database = null;
+        this.detach();
         this.#failure = errorText(error);
         this.logger.warn(
           { err: error },
@@ -494,6 +494,6 @@ export class EventArchive extends ArchiveReader {
   async close(): Promise<void> {
     await this.store();
     this.#cancelForgetting?.();
-    this.database = null;
+    this.detach();
   }
 }

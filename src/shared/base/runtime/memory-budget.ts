@@ -34,7 +34,7 @@ export interface MemoryBudget {
   readonly history: number;
   /** The limit for events that wait to be written to the history on disk. The latest of them also count in `history`. */
   readonly unstoredEvents: number;
-  /** The limit for cached pages of the history on disk. */
+  /** The limit for each cache of the history on disk. */
   readonly archive: number;
   /** The limit for the index with which watches find their events in the history. */
   readonly topicIndex: number;
