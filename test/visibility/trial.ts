@@ -97,7 +97,7 @@ export class Trial {
       const isInvalid = answer.status === 400 && ofAdmin?.status === 400;
       if (answer.status !== 403 && !isInvalid)
         this.findings.push(`${what}: the status is ${answer.status}, and not 403`);
-    } else if (lookups.includes(name) || (route.title.startsWith('Consul') && name === 'status')) {
+    } else if (lookups.includes(name) || (route.title.startsWith('Consul') && ['status', 'directory'].includes(name))) {
       const expected = await probe.send(small[entrance], small.tokens.viewer);
       this.#compare(what, withoutRanking(route, topic, answer), withoutRanking(route, topic, expected));
       if (route.filterHeader && answer.status === 200 && route.filterHeader in answer.headers !== isLimited(viewer))

@@ -126,6 +126,7 @@ export const otherOpenReads: readonly string[] = [
   'awaitClaim',
   'whoAmI',
   'status',
+  'directory',
   'health',
   'mcpMessage',
 ];
