@@ -7,10 +7,12 @@ import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 import { longLease } from './registry.ts';
 
-/** Whether something is drawn in the last chart. */
+/** Tests whether the last chart has a drawing. It reads a copy, because Chromium warns of repeated reads of one canvas. */
 const hasChart = `(() => {
   const canvas = [...document.querySelectorAll('canvas')].at(-1);
-  return canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.some((value) => value > 0);
+  const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext('2d');
+  copy.drawImage(canvas, 0, 0);
+  return copy.getImageData(0, 0, canvas.width, canvas.height).data.some((value) => value > 0);
 })()`;
 
 describeInBrowser('a page that stays open', () => {
