@@ -100,10 +100,6 @@ export class Raft implements RaftCore {
     this.#roles.reads.readIndex(context, this.#roles.nowTick);
   }
 
-  soleReadIndex(): number | null {
-    return this.#roles.leader?.soleReadIndex ?? null;
-  }
-
   transferLeadership(to: NodeId): void {
     this.#roles.leader?.transferTo(to, this.#roles.nowTick);
   }

@@ -445,8 +445,6 @@ export interface RaftCore {
   unapplied(): readonly Entry[];
   /** Asks for a read index; the answer comes as a `ReadState`, from the leader when this is a follower. */
   readIndex(context: number): void;
-  /** Returns the read index if this leader is the only voter, and so needs no confirmation. It is `null` otherwise. */
-  soleReadIndex(): number | null;
   /**
    * Transfers leadership to a voter, and gives up after an election timeout. It does nothing unless this member leads.
    */

@@ -136,10 +136,6 @@ export class PendingCalls {
     this.#reads.confirmed(state);
   }
 
-  readEndsAtOnce(index: number): boolean {
-    return !this.#closed && this.#reads.endsAtOnce(index);
-  }
-
   endReads(): void {
     this.#reads.endApplied();
   }

@@ -56,13 +56,6 @@ export class PendingReads {
     return this.#caughtUpAtMs;
   }
 
-  /** Notes a read that had its index at once. @returns whether the read has ended, because that index is applied */
-  endsAtOnce(index: number): boolean {
-    if (index > this.#position.appliedIndex) return false;
-    this.#caughtUpAtMs = this.#clock.monotonicMs();
-    return true;
-  }
-
   add(timeoutMs: number, leaderWaitMs: number): Promise<void> {
     const last = this.#lastRead;
     if (last?.timeoutMs === timeoutMs && last.leaderWaitMs === leaderWaitMs) return last.done;

@@ -102,8 +102,6 @@ export class Replica implements ReplicatedLog, LogProgress {
   }
 
   read(timeoutMs: number, leaderWaitMs: number): Promise<void> {
-    const index = this.#raft.soleReadIndex();
-    if (index !== null && this.calls.readEndsAtOnce(index)) return Promise.resolve();
     this.wake();
     return this.calls.read(timeoutMs, leaderWaitMs);
   }

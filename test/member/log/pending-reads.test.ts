@@ -1,6 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
 import { isUpToDate } from '../../../src/member/log/replicated-log.ts';
-import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { CallsWorld, firstContext, settled, watched } from './calls-world.ts';
 
 let world: CallsWorld;
@@ -30,13 +29,6 @@ test('reads of one turn share one round, and later ones never join a round under
   expect(world.asked).toEqual([firstContext, firstContext + 1]);
   expect(early.map(({ ended }) => ended)).toEqual(['done', 'done']);
   expect(late.ended).toBeNull();
-});
-
-test('a read with an index of its own ends at once only if that index is applied, and the member runs', () => {
-  expect([world.calls.readEndsAtOnce(11), world.calls.caughtUpAtMs]).toEqual([false, null]);
-  expect([world.calls.readEndsAtOnce(10), world.calls.caughtUpAtMs]).toEqual([true, world.nowMs]);
-  world.calls.close(new RegistryError('service_unavailable', 'The member stops.'));
-  expect(world.calls.readEndsAtOnce(10)).toBe(false);
 });
 
 test('reads gather while a round is under way or the member is busy, but only until the next tick', () => {

@@ -252,13 +252,6 @@ export class Leader {
     this.#sendDue = true;
   }
 
-  /** See `RaftCore.soleReadIndex`. */
-  get soleReadIndex(): number | null {
-    const { voters, votersOutgoing } = this.#host.membership();
-    const isSoleVoter = voters.length === 1 && voters[0] === this.#config.id && votersOutgoing.length === 0;
-    return isSoleVoter && this.termOpened ? this.#log.commitIndex : null;
-  }
-
   #confirmReads(): void {
     const round = quorumValue(this.#host.membership(), (id) =>
       id === this.#config.id ? this.#reads.round : (this.#answeredRounds.get(id) ?? 0),

@@ -105,27 +105,6 @@ describe('ReadIndex on the leader (dissertation, section 6.4)', () => {
     expect(core.reads).toEqual([{ context: 1, index: 1 }]);
   });
 
-  test.each([
-    ['is the only voter', 1, { voters: ['a'], learners: ['b'] }],
-    ['is one of two voters', null, { voters: ['a', 'b'] }],
-    ['becomes the only voter', null, { voters: ['a'], votersOutgoing: ['a', 'b'] }],
-  ])('a leader that %s has the read index %s without a round', (_title, index, parts) => {
-    const core = new LoneCore(restored({ membership: membership(parts) }));
-    expect(core.core.soleReadIndex()).toBeNull();
-    core.leadOpened();
-    expect(core.core.soleReadIndex()).toBe(index);
-  });
-
-  test('early ReadIndex: the only voter has no read index before it has committed in its term', () => {
-    const core = new LoneCore(restored({ voters: ['a'], terms: [1, 1], commitIndex: 1 }));
-    core.member.writesAtOnce = false;
-    core.timeOut();
-    if (core.status.role !== 'leader') core.member.completeWrite();
-    expect([core.status.role, core.core.soleReadIndex()]).toEqual(['leader', null]);
-    while (core.disk.underWay) core.member.completeWrite();
-    expect(core.core.soleReadIndex()).toBe(3);
-  });
-
   test('a member that is the whole cluster confirms a round that a heartbeat began, although no peer responds', () => {
     const core = new LoneCore(restored({ voters: ['a'] }));
     core.lead();
