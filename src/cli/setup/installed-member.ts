@@ -212,7 +212,7 @@ export class InstalledMember implements OptionsFile {
     const steps = [`The web UI is at ${options.restAddress}/ui/`];
     if (hasTls && !options.tlsCert)
       steps.push(
-        '  For browsers, give each member a certificate of your own that they trust, with --tls-cert and --tls-key.',
+        '  For browsers, run "chora-manifest gateway" with a certificate that they trust, in --tls-cert and --tls-key.',
         `  Or import the cluster's CA, but only into a separate browser profile: chora-manifest ca${config} > manifest-ca.pem`,
         '  Anybody who has the cluster secret can pose as any website to a browser that trusts this CA.',
       );

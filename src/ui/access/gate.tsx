@@ -50,8 +50,8 @@ function NeedsTls() {
             Continue at https://{location.host}
           </a>
           <p class="soft">
-            If your browser does not trust the certificate, ask an admin to give the members a certificate from your
-            organisation's CA with <code>--tls-cert</code>.
+            If your browser does not trust the certificate, ask an admin for a gateway that has a certificate from your
+            organisation's CA in <code>--tls-cert</code>.
           </p>
           <p class="warn">
             Import the cluster's own CA (<code>chora-manifest ca</code>) only into a separate browser profile. Anybody

@@ -68,12 +68,24 @@ test.runIf(canMakeHosts && canRunAsNobody && toolPath('dig') !== '')(
     await succeeds(hosts[0], 'systemctl start billing');
     await expectShownOutput(hosts[0], application);
 
-    const files = blocks('6. Turn on the alerts', 'sh').join('');
+    const [files = '', gateway] = blocks('6. Turn on the alerts', 'sh');
     await succeeds(member, adapted(files, { '/usr/lib/chora-manifest': projectDirectory }));
     const scrape = 'curl -fsS --cacert manifest-ca.pem --oauth2-bearer "$(cat manifest.token)"';
     expect(await succeeds(member, `${scrape} https://10.0.0.2:8500/v1/metrics/services`)).toContain(
       'service="billing"',
     );
+
+    const name = 'manifest.example.com';
+    const selfSigned = `-x509 -newkey rsa:2048 -nodes -subj /CN=${name} -addext subjectAltName=DNS:${name}`;
+    await succeeds(
+      member,
+      `openssl req ${selfSigned} -keyout ui.key -out ui.pem; exec >gateway.log 2>&1\n${gateway?.trim()} &`,
+    );
+    const browse = `curl -fsS --retry 60 --retry-delay 1 --retry-connrefused --cacert ui.pem --resolve ${name}:8443:10.0.0.1`;
+    expect(await succeeds(member, `${browse} https://${name}:8443/ui/`)).toContain('<title>');
+    expect(
+      await succeeds(member, `${browse} --oauth2-bearer "$(cat manifest.token)" https://${name}:8443/v1/services`),
+    ).toContain('"billing"');
 
     const [save, restore] = blocks('7. Try a backup', 'sh');
     await succeeds(member, save);

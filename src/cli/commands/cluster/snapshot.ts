@@ -24,6 +24,7 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { callAsOperator } from '../../cluster/operator-call.ts';
 import { addOperatorOptions, type OperatorFlags } from '../../cluster/operator-options.ts';
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
+import { pathFlags } from '../../serve/invited-member.ts';
 import { differencesOf, readSource, refusePipe, writeRestore } from '../../serve/restore.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
@@ -59,7 +60,8 @@ type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputForma
 
 function addMemberFlags(command: CommandWithHelp, prefix: string): CommandWithHelp {
   for (const spec of optionTable.filter(({ name }) => memberFlags.includes(name))) {
-    const fallback = spec.name === 'auth-token-file' ? '' : 'as in the old cluster';
+    // A backup does not contain the files of a machine.
+    const fallback = pathFlags.includes(spec.name) ? '' : 'as in the old cluster';
     command.addOption(flagOf({ ...spec, description: prefix + spec.description, fallback }));
   }
   return command;
