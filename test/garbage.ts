@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 setFlagsFromString('--expose-gc');
@@ -17,11 +17,16 @@ export function heapUsed(): number {
   return process.memoryUsage().heapUsed;
 }
 
-/** Bytes of the heap and of all buffers, without garbage. */
+/** V8 keeps compiled code in these spaces, and discards the code that it has optimised for an object together with that object. */
+const spacesOfCode = /^(code|trusted)_/;
+
+/** Bytes of the data in the heap and of all buffers, without garbage. */
 export function memoryUsed(): number {
   // V8 frees buffers in the background, and finishes that at the next collection.
   collect();
-  return heapUsed() + process.memoryUsage().arrayBuffers;
+  collect();
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !spacesOfCode.test(space_name));
+  return spaces.reduce((sum, { space_used_size }) => sum + space_used_size, process.memoryUsage().arrayBuffers);
 }
 
 /** Finds the work that keeps a block of Node's buffer pool in memory. A block has 64 KiB in Node.js 24. */
