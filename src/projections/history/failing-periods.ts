@@ -22,53 +22,77 @@ const recoveredMs = 60_000;
 
 type Period = { -readonly [Field in keyof FailingPeriod]: FailingPeriod[Field] };
 
+/** Returns the period that has only this report. */
+function periodOf(callReport: StoredCallReport, kind: PeriodKind): Period {
+  const { id, lease_id, caller, calledIn, atMs, calls, failures, failure } = callReport;
+  const sinceMs = kind === 'instance' || kind === 'steady' || kind === 'service' ? callReport.sinceMs : atMs;
+  // The failures of a report that continues a series began with the previous report.
+  const hasLead = callReport.firstFailureMs < callReport.sinceMs;
+  const steadyMs = callReport.sinceMs === atMs ? callReport.firstFailureMs : atMs - (hasLead ? reportEveryMs : 0);
+  const firstFailureMs = sinceMs === callReport.sinceMs ? callReport.firstFailureMs : steadyMs;
+  return { caller, calledIn, id, lease_id, sinceMs, firstFailureMs, steadyMs, atMs, calls, failures, failure };
+}
+
+function extend(period: Period, added: Period): void {
+  period.sinceMs = Math.min(period.sinceMs, added.sinceMs);
+  period.firstFailureMs = Math.min(period.firstFailureMs, added.firstFailureMs);
+  period.steadyMs ??= added.steadyMs;
+  period.atMs = Math.max(period.atMs, added.atMs);
+  period.calls += added.calls;
+  period.failures += added.failures;
+}
+
 /** The periods of one kind. The periods of a service are in the order in which they were opened. */
 class Periods {
   readonly #byService = new Map<string, Period[]>();
+  readonly #kind: PeriodKind;
   #size = 0;
+
+  constructor(kind: PeriodKind) {
+    this.#kind = kind;
+  }
 
   of(service: string): readonly Period[] {
     return this.#byService.get(service) ?? [];
   }
 
   /** Adds a report to the latest period that it continues, or opens a period. */
-  note(callReport: StoredCallReport, kind: PeriodKind): void {
-    const { name, id, lease_id, caller, calledIn, atMs, calls, failures, failure } = callReport;
-    const sinceMs = kind === 'instance' || kind === 'service' ? callReport.sinceMs : atMs;
-    // The failures of a report that continues a series began with the previous report.
-    const hasLead = callReport.firstFailureMs < callReport.sinceMs;
-    const steadyMs = callReport.sinceMs === atMs ? callReport.firstFailureMs : atMs - (hasLead ? reportEveryMs : 0);
-    const firstFailureMs = sinceMs === callReport.sinceMs ? callReport.firstFailureMs : steadyMs;
-    const open = this.of(name).findLast(
-      (each) => isSameLink(each, callReport) && (kind !== 'instance' || (each.id === id && each.lease_id === lease_id)),
-    );
-    if (open && sinceMs - open.atMs < currentMs && !(kind === 'instance' && hasGrown(open, callReport))) {
-      open.sinceMs = Math.min(open.sinceMs, sinceMs);
-      open.firstFailureMs = Math.min(open.firstFailureMs, firstFailureMs);
-      open.atMs = Math.max(open.atMs, atMs);
-      open.calls += calls;
-      open.failures += failures;
-    } else
-      this.#open(name, {
-        caller,
-        calledIn,
-        id,
-        lease_id,
-        sinceMs,
-        firstFailureMs,
-        openedMs: atMs,
-        steadyMs,
-        atMs,
-        calls,
-        failures,
-        failure,
-      });
+  note(callReport: StoredCallReport): void {
+    const added = periodOf(callReport, this.#kind);
+    const open = this.#findOpen(callReport.name, added);
+    if (open && !(this.#kind === 'steady' && hasGrown(open, added))) extend(open, added);
+    else this.#open(callReport.name, added);
+  }
+
+  /**
+   * Takes a report that is below an alarm. If about half of the calls fail, chance alone gives several such reports in a row,
+   * so they continue the failures that they resemble, also at a new registration. They never date a beginning.
+   */
+  noteLull(callReport: StoredCallReport): void {
+    const added = { ...periodOf(callReport, this.#kind), steadyMs: undefined };
+    const isAlike = (period: Period) =>
+      isSameLink(period, added) && !hasGrown(period, added) && !hasGrown(added, period);
+    const open = this.#findOpen(callReport.name, added);
+    if (open) {
+      if (isAlike(open)) extend(open, added);
+    } else if (this.of(callReport.name).some((each) => each.steadyMs !== undefined && isAlike(each)))
+      this.#open(callReport.name, added);
   }
 
   /** Forgets the services whose calls have not failed since a time. An outage that lasts keeps its whole past. */
   forgetBefore(atMs: number): void {
     for (const [service, periods] of this.#byService)
       if (periods.every((each) => each.atMs < atMs)) this.#drop(service);
+  }
+
+  /** Returns the latest period that is recent enough for `added` to continue it. */
+  #findOpen(service: string, added: Period): Period | undefined {
+    const isOfRegistration = this.#kind === 'instance' || this.#kind === 'steady';
+    const latest = this.of(service).findLast(
+      (each) =>
+        isSameLink(each, added) && (!isOfRegistration || (each.id === added.id && each.lease_id === added.lease_id)),
+    );
+    return latest && added.sinceMs - latest.atMs < currentMs ? latest : undefined;
   }
 
   #open(service: string, period: Period): void {
@@ -97,11 +121,12 @@ class Periods {
 
 export class FailingPeriods {
   readonly #byKind = {
-    instance: new Periods(),
-    service: new Periods(),
-    some: new Periods(),
-    unsent: new Periods(),
-    answers: new Periods(),
+    instance: new Periods('instance'),
+    steady: new Periods('steady'),
+    service: new Periods('service'),
+    some: new Periods('some'),
+    unsent: new Periods('unsent'),
+    answers: new Periods('answers'),
   } as const;
 
   of(service: string, kind: PeriodKind): readonly FailingPeriod[] {
@@ -112,12 +137,13 @@ export class FailingPeriods {
   note(callReport: StoredCallReport): void {
     const { calls, failures, failure } = callReport;
     // A caller repeats a few failures in a row in its next reports, which does not make them last.
-    if (failures < calls || failures >= minFailures) this.#byKind.some.note(callReport, 'some');
+    const mayLast = failures < calls || failures >= minFailures;
+    if (mayLast) this.#byKind.some.note(callReport);
     // An instance that stops for a release can fail the connections of one report. No outage begins with that.
     const isClear = failures >= minFailures && failure !== 'connection' && failure !== 'reset';
-    if (!hasMostlyFailed(callReport) || !(isClear || isRepeated(callReport))) return;
-    this.#byKind.instance.note(callReport, 'instance');
-    this.#byKind.service.note(callReport, 'service');
+    if (hasMostlyFailed(callReport) && (isClear || isRepeated(callReport)))
+      for (const kind of ['instance', 'steady', 'service'] as const) this.#byKind[kind].note(callReport);
+    else if (mayLast) this.#byKind.steady.noteLull(callReport);
   }
 
   /** Takes each report once, for what it says besides the failures. */
@@ -126,10 +152,7 @@ export class FailingPeriods {
     const hasAnswered = failures === 0 ? calls > 0 : reportedMs - atMs >= recoveredMs;
     const kind = unsent ? 'unsent' : hasAnswered && 'answers';
     if (kind)
-      this.#byKind[kind].note(
-        { ...callReport, atMs: reportedMs, sinceMs: reportedMs, firstFailureMs: reportedMs },
-        kind,
-      );
+      this.#byKind[kind].note({ ...callReport, atMs: reportedMs, sinceMs: reportedMs, firstFailureMs: reportedMs });
   }
 
   forgetBefore(atMs: number): void {

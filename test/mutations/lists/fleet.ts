@@ -240,6 +240,14 @@ export const fleetMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A restart takes old failures for new ones after a few reports below an alarm, and stalls',
+    file: 'src/projections/history/failing-periods.ts',
+    search: 'else if (mayLast) this.#byKind.steady.noteLull(callReport);',
+    replacement: '',
+    caughtBy: [{ ...stories, named: 'restart-through-lull' }],
+  },
+  {
+    problem: null,
     title: 'Failing calls in one environment date those in another',
     file: 'src/shared/model/causes/call-reports.ts',
     search: 'one.calledIn === other.calledIn',

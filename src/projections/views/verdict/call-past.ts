@@ -75,22 +75,22 @@ export class CallPast {
 
   /** Returns since when the site of an instance has failed each of its present callers at the present rate. */
   *findingSteadyMs(id: string): Sliced<number | undefined> {
-    const periods = this.periods('instance');
+    const periods = this.periods('steady');
     const own = this.#current.filter((each) => each.id === id);
     let steadyMs: number | undefined;
     for (const callReport of new Map(own.map((each) => [each.caller.name, each])).values()) {
       const ofCaller = periods.filter((each) => isSameCaller(each, callReport));
       const at = ofCaller.findLastIndex((each) => each.id === id && each.lease_id === callReport.lease_id);
       const latest = ofCaller[at];
-      if (!latest) return undefined;
-      let first = latest;
+      if (latest?.steadyMs === undefined) return undefined;
+      let [first, sinceMs] = [latest, latest.steadyMs];
       for (const earlier of ofCaller.slice(0, at).reverse()) {
         if (slice.isOver()) yield;
         if (!(yield* this.#continues(earlier, first))) continue;
         if (hasGrown(earlier, latest)) break;
-        first = earlier;
+        [first, sinceMs] = [earlier, earlier.steadyMs ?? sinceMs];
       }
-      steadyMs = Math.max(steadyMs ?? 0, first.steadyMs);
+      steadyMs = Math.max(steadyMs ?? 0, sinceMs);
     }
     return steadyMs;
   }

@@ -88,13 +88,14 @@ export interface StoredCallReport extends Omit<InstanceCalls, 'first_failure_age
 }
 
 /**
- * - `instance`: most calls to one registration fail, at a steady rate.
+ * - `instance`: most calls to one registration fail.
+ * - `steady`: the same, at a rate that does not grow. It includes the reports in which fewer calls have failed by chance.
  * - `service`: most calls to any one instance of the service fail.
  * - `some`: any calls to the service fail.
  * - `unsent`: a shortage of the caller keeps it from sending calls to the service.
  * - `answers`: some instance answers all calls, while others fail.
  */
-export type PeriodKind = 'instance' | 'service' | 'some' | 'unsent' | 'answers';
+export type PeriodKind = 'instance' | 'steady' | 'service' | 'some' | 'unsent' | 'answers';
 
 /**
  * Successive reports from the callers of one service about one environment of another. The counts are sums, and the rest is
@@ -105,10 +106,12 @@ export interface FailingPeriod
     StoredCallReport,
     'caller' | 'calledIn' | 'id' | 'lease_id' | 'calls' | 'failures' | 'failure' | 'sinceMs' | 'firstFailureMs'
   > {
-  /** When the first and the latest of these reports arrived. The failures can be older than `openedMs`, at another rate. */
-  readonly openedMs: number;
-  /** When the failures of the report at `openedMs` began. */
-  readonly steadyMs: number;
+  /**
+   * When the failures of the first of these reports began. Earlier failures, since `sinceMs`, can have had another rate.
+   * In a `steady` period, only a report in which most calls have failed sets this time.
+   */
+  readonly steadyMs: number | undefined;
+  /** When the latest of these reports arrived. */
   readonly atMs: number;
 }
 

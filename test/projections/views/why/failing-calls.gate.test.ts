@@ -135,6 +135,51 @@ describe('the beginning of an outage of calls', () => {
     ]);
   });
 
+  describe('if about half of the calls fail', () => {
+    const failOf20 = (failures: number, reports: number, id = 'pay-1') =>
+      world.call({ shop: { [id]: { ...got500, failures } } }, reports);
+    const steady = async () => (await why('pay')).verdict?.failing_calls?.steady;
+
+    test.each([
+      ['stays', 9, true],
+      ['moves', 2, false],
+    ])('%s after three reports with %i failures in 20 calls', async (_, failures, isSteady) => {
+      const before = failOf20(12, 4);
+      failOf20(failures, 3);
+      const after = failOf20(12, 2);
+      expect(await steady()).toEqual([{ instance: 'pay-1', since: isSteady ? before : after }]);
+    });
+
+    test.each([
+      [3, 0, 'pay-1'],
+      [0, 3, 'pay-1'],
+      [3, 3, 'pay-10'],
+    ])('stays with %i reports below half before a restart, and %i after it at %s', async (before, after, id) => {
+      const since = failOf20(12, 4);
+      failOf20(9, before);
+      restart(1, { id });
+      failOf20(9, after, id);
+      failOf20(12, 2, id);
+      expect(await steady()).toEqual([{ instance: id, since }]);
+    });
+
+    test('moves to a restart after which more calls fail than in most reports before it', async () => {
+      failOf20(11, 2);
+      failOf20(7, 20);
+      restart(1);
+      const since = failOf20(13, 4);
+      expect(await steady()).toEqual([{ instance: 'pay-1', since }]);
+    });
+
+    test('is not before the restart of an instance that had stayed below half', async () => {
+      failOf20(12, 2, 'pay-2');
+      failOf20(8, 2);
+      restart(1);
+      const since = failOf20(12, 2);
+      expect(await steady()).toEqual([{ instance: 'pay-1', since }]);
+    });
+  });
+
   test.each([
     ['an alarm', got500, 'calls'],
     ['failures below an alarm', { ...got500, failures: 7 }, 'some_calls'],
