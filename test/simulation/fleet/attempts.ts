@@ -12,6 +12,8 @@ export interface Attempt {
   readonly failure: string | undefined;
   /** Whether the caller has sent an earlier attempt of the same call. A report counts a call at its first attempt. */
   readonly isRetry?: boolean;
+  /** Whether the host had left the address. */
+  readonly isAtFormerAddress?: boolean;
 }
 
 export class Attempts {

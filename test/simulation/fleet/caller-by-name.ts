@@ -104,11 +104,12 @@ export class CallerByName {
 
   #record(address: string, outcome: Outcome, isRetry: boolean): void {
     const { truth } = this.#fleet;
-    const { place } = truth.at(address);
+    const { place, leftMs } = truth.at(address);
     const failure = outcome === 200 ? undefined : String(outcome).replace('misdirected', 'connection');
     const [witness, atMs] = [this.#witness, truth.nowMs];
     if (!witness) return;
     if (outcome === 'descriptors') truth.attempts.unsent.push({ witness, atMs });
-    else if (place) truth.attempts.note({ witness, place, atMs, failure, isRetry });
+    else if (place)
+      truth.attempts.note({ witness, place, atMs, failure, isRetry, isAtFormerAddress: leftMs < Infinity });
   }
 }

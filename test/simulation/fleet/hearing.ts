@@ -112,6 +112,9 @@ export class Hearing {
   mayHaveFailed(place: Place, witness: Witness, hidden = place.hiddenFaults): boolean {
     const { truth } = this.#fleet;
     const fromMs = truth.nowMs - endedMs - this.#delayMsOf(witness);
+    // A host that moves during a cut cannot register its new address, so callers keep trying the former one.
+    if (truth.attempts.at([place], fromMs).some((each) => each.witness === witness && each.isAtFormerAddress))
+      return true;
     const formerAddresses = [...truth.addresses.values()].filter((each) => each.host === place.host).slice(0, -1);
     const faults = [...hidden, ...formerAddresses, ...place.since(fromMs, [...deaths, 'moved'])];
     return [...truth.faultsOf(witness.host, place.service, fromMs), ...faults].some(({ untilMs }) => untilMs > fromMs);
