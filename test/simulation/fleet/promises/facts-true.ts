@@ -133,9 +133,13 @@ export class FactsTrue {
       unchecked: () => hadOutage || befell(troubles),
       restart: () => hadOutage,
       // A loop can move from host to host, as when each new process of a rollout crashes.
-      crash_loop: () =>
-        crashCountOf(place) > 1 ||
-        (crashCountOf(place) > 0 && truth.placesOf(service.label).filter((each) => crashCountOf(each) > 0).length > 2),
+      crash_loop: () => {
+        const crashed = truth.placesOf(service.label).filter((each) => crashCountOf(each) > 0);
+        const hasCrashingRelease = installed.some(({ program }) => program.livesMs < Infinity);
+        const looping = crashed.filter((each) => crashCountOf(each) > 1);
+        const hasSpread = crashed.length > 2 || (hasCrashingRelease && looping.length > 0);
+        return looping.includes(place) || (crashed.includes(place) && hasSpread);
+      },
       repeated_failures: () => place.since(place.firstAnswerMs + 1, troubles).length > 0 || befell(troubles),
       new_registration: () =>
         befell(troubles) &&
