@@ -105,7 +105,8 @@ export async function renderData(value: unknown, format: OutputFormat): Promise<
   const scalarStyleRules = [quoteFurther, ...Object.values(usualRules)];
   // The output has no anchors, because not every YAML parser supports them. `skipInvalid` omits undefined fields.
   const options = { noRefs: true, lineWidth: -1, quoteStyle: 'double', skipInvalid: true, scalarStyleRules } as const;
-  return escapeControls(dump(value, options));
+  // The library's default limit would refuse a list of 20,000 instances.
+  return escapeControls(dump(value, { ...options, maxOutputLength: Number.POSITIVE_INFINITY }));
 }
 
 /** Lenient parsers take more texts for numbers and dates than YAML defines, such as `0_9`, `e12` and `2026-1-5`. */

@@ -82,6 +82,12 @@ it('quotes texts in YAML that readers of YAML 1.1 such as PyYAML would take for 
   expect(parse((await renderData(texts, 'yaml')) ?? '', { version: '1.1' })).toEqual(texts);
 });
 
+it('prints YAML of more than 20 million characters, as the list of a large registry has', async () => {
+  const line = 'x'.repeat(1_000);
+  const text = await renderData(Array<string>(20_001).fill(line), 'yaml');
+  expect(text === `- ${line}\n`.repeat(20_001)).toBe(true);
+});
+
 describe('colour', () => {
   const terminal = { isTTY: true };
 
