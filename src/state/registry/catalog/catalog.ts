@@ -35,7 +35,6 @@ import { InstanceSearch, type StatusIndex } from './instance-search.ts';
 import { LeaseTable } from './lease-table.ts';
 import { ListedService } from './listed-service.ts';
 import { objectCache } from './object-cache.ts';
-import { OwnValues } from './own-values.ts';
 import { OwningNodes } from './owning-nodes.ts';
 import { instanceOf, type PackedRegistration, pack } from './packed-registration.ts';
 import type { Selection } from './page.ts';
@@ -78,7 +77,6 @@ export class Catalog {
   readonly checked = new CheckedInstances();
   readonly restarting = new RestartingInstances();
   readonly owners = new OwningNodes();
-  readonly ownValues = new OwnValues(this.#rows);
   readonly #unhealthy = new Set<ListedService>();
   /** Services whose lists may have to be sorted before they are read. */
   readonly #untidy = new Set<ListedService>();
@@ -450,7 +448,7 @@ export class Catalog {
    * Whether every small posting list knows all its members. Searches cannot use an incomplete list, and scan instead.
    */
   get isComplete(): boolean {
-    return this.#incomplete.size === 0 && this.ownValues.isComplete;
+    return this.#incomplete.size === 0 && this.#search.isComplete;
   }
 
   /**
@@ -458,7 +456,7 @@ export class Catalog {
    * ends even while new instances keep registering.
    */
   *completing(): Sliced<void> {
-    yield* this.ownValues.completing();
+    yield* this.#search.completing();
     let left = this.size;
     for (const { leaseId, registration, status } of this.headers()) {
       if (this.#incomplete.size === 0 || left-- === 0) return;

@@ -13,10 +13,11 @@ import {
 } from '../../../shared/replicated/queries/visible-filter.ts';
 import type { QueryableStatus } from '../../../shared/replicated/records.ts';
 import type { ListedService } from './listed-service.ts';
-import type { OwnValues } from './own-values.ts';
+import { type MatchCount, MatchCounts } from './match-counts.ts';
+import { OwnValues } from './own-values.ts';
 import { Page, type Selection } from './page.ts';
 import type { Postings } from './postings.ts';
-import type { RowReader } from './rows.ts';
+import type { FollowedRows } from './rows.ts';
 import { searchingFew, searchingInOrder, takesWholeServices } from './searches.ts';
 import type { ListedServices } from './service-pages.ts';
 import type { ValueIndexes } from './value-indexes.ts';
@@ -24,25 +25,41 @@ import type { ValueIndexes } from './value-indexes.ts';
 /** What a search reads of its catalog. */
 interface Searched extends ListedServices {
   readonly size: number;
-  readonly rows: RowReader;
-  readonly ownValues: OwnValues;
+  readonly rows: FollowedRows;
   readonly hasFurtherEnvironments: boolean;
   slotOfLease(leaseId: number): number | undefined;
 }
 
 export type StatusIndex = Readonly<Record<QueryableStatus, Postings<number>>>;
 
+/** A search in fewer than this share of the services counts its matches by itself. */
+const minCountedShare = 0.1;
+
 export class InstanceSearch {
   readonly #catalog: Searched;
   readonly #byStatus: StatusIndex;
   readonly #byValue: ValueIndexes;
+  readonly #ownValues: OwnValues;
+  readonly #counts: MatchCounts;
   readonly #maxCandidates: number;
 
   constructor(catalog: Searched, byStatus: StatusIndex, byValue: ValueIndexes, maxCandidates: number) {
     this.#catalog = catalog;
     this.#byStatus = byStatus;
     this.#byValue = byValue;
+    this.#ownValues = new OwnValues(catalog.rows);
+    this.#counts = new MatchCounts(catalog.rows);
     this.#maxCandidates = maxCandidates;
+  }
+
+  /** Whether the indexes that the latest searches have asked for are built. */
+  get isComplete(): boolean {
+    return this.#ownValues.isComplete && this.#counts.isComplete;
+  }
+
+  *completing(): Sliced<void> {
+    yield* this.#ownValues.completing();
+    yield* this.#counts.completing();
   }
 
   /**
@@ -54,40 +71,68 @@ export class InstanceSearch {
     // A visibility that hides nothing is dropped, because the indexes cannot count the matches of two conditions.
     const isIdle = given.visibility && !hidesAny(given.visibility, this.#catalog.hasFurtherEnvironments);
     const filter = isIdle ? { ...given, visibility: undefined } : given;
-    const total = this.#knownTotal(filter);
+    const indexed = this.#indexedTotal(filter);
+    const count = indexed === null ? this.#countOf(filter) : undefined;
+    const total = indexed ?? count?.total ?? this.#totalOfServices(filter);
     if (total !== null && after === undefined && offset >= total) return { instances: [], total, hasMore: false };
     const page = new Page(limit, offset, after);
     // This estimates how many instances a scan visits if matches are spread evenly. An index is used if it has fewer.
-    const looksInOrder = total === null ? this.#catalog.size : ((offset + limit + 1) / total) * this.#catalog.size;
+    const visited = (count ? 0 : offset) + limit + 1;
+    const looksInOrder = total === null ? this.#catalog.size : (visited / total) * this.#catalog.size;
     const few = this.#fewCandidates(filter, looksInOrder);
     if (few) yield* searchingFew(this.#catalog.rows, few, filter, page);
     else if (total === null) yield* searchingInOrder(this.#catalog.rows, this.inOrder(filter), filter, page, false);
-    else yield* searchingInOrder(this.#catalog.rows, this.inOrder(filter, after?.name), filter, page, true);
+    else {
+      const services = count ? this.#withMatches(filter, count, page) : this.inOrder(filter, after?.name);
+      yield* searchingInOrder(this.#catalog.rows, services, filter, page, true);
+    }
     const selection = yield* page.selection();
     return total === null ? selection : { ...selection, total };
   }
 
-  /** Returns the number of matches if the sizes of services and indexes give it without a scan, or else `null`. */
-  #knownTotal(filter: VisibleFilter): number | null {
+  /** Returns the number of matches if the size of the catalog or of an index is that number, or else `null`. */
+  #indexedTotal(filter: VisibleFilter): number | null {
+    const { length } = Object.values(filter).filter((condition) => condition !== undefined);
+    if (length === 0) return this.#catalog.size;
+    if (length > 1 || filter.status === 'serving') return null;
+    return filter.status === undefined ? this.#byValue.countOf(filter) : this.#byStatus[filter.status].size;
+  }
+
+  /** Only a search that would otherwise visit much of the catalog gets a count that follows the changes. */
+  #countOf(filter: VisibleFilter): MatchCount | undefined {
+    const { services, instance_id, name: prefix = '' } = filter;
+    if (services !== undefined || instance_id !== undefined) return undefined;
+    const { names, size } = this.#catalog;
+    const named = lowerBound(names, `${prefix}~`) - lowerBound(names, prefix);
+    if (named < minCountedShare * names.length || this.#fewCandidates(filter, minCountedShare * size)) return undefined;
+    return this.#counts.countFor(filter);
+  }
+
+  /** Returns the number of matches if the sizes of the services give it, or else `null`. */
+  #totalOfServices(filter: VisibleFilter): number | null {
     const { visibility, ...others } = filter;
-    if (visibility) return takesWholeServices(others) ? visibleTotalOf(this.inOrder(filter), visibility) : null;
-    if (takesWholeServices(filter)) {
-      if (filter.services === undefined && filter.name === undefined) return this.#catalog.size;
-      let total = 0;
-      for (const { size } of this.inOrder(filter)) total += size;
-      return total;
-    }
-    const conditions = Object.values(filter).filter((condition) => condition !== undefined);
-    if (conditions.length > 1 || filter.status === 'serving') return null;
-    if (filter.status !== undefined) return this.#byStatus[filter.status].size;
-    return this.#byValue.countOf(filter);
+    if (!takesWholeServices(others)) return null;
+    if (visibility) return visibleTotalOf(this.inOrder(filter), visibility);
+    let total = 0;
+    for (const { size } of this.inOrder(filter)) total += size;
+    return total;
+  }
+
+  /** Yields the services with matches in order. It first lets the page pass those that lie within its offset. */
+  *#withMatches(filter: VisibleFilter, count: MatchCount, page: Page): Iterable<ListedService> {
+    const { names } = this.#catalog;
+    let position = lowerBound(names, page.after?.name ?? '');
+    for (let name = names[position]; name !== undefined && page.passes(name, count.of(name)); )
+      name = names[++position];
+    if (position === names.length) return;
+    for (const service of this.inOrder(filter, names[position])) if (count.of(service.name) > 0) yield service;
   }
 
   /** Returns the slots of the candidates from the narrowest index; `null` if no index narrows them to at most `most`. */
   #fewCandidates(filter: InstanceFilter, most: number): number[] | null {
     const { status, instance_id, services } = filter;
     // A search in named services reads few rows anyway.
-    const byOwnValue = services === undefined ? this.#catalog.ownValues.candidatesFor(filter) : null;
+    const byOwnValue = services === undefined ? this.#ownValues.candidatesFor(filter) : null;
     if (instance_id !== undefined)
       return byOwnValue ?? [...this.inOrder(filter)].flatMap((service) => service.slotOf(instance_id) ?? []);
     const byValue = this.#byValue.narrowest(filter);

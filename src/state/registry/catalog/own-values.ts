@@ -9,6 +9,7 @@ import { detached } from '../../../shared/base/text/own-copy.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { PackedRegistration } from './packed-registration.ts';
 import { profileKeys } from './profiles.ts';
+import { maxBacklog } from './row-follower.ts';
 import { RowIndex } from './row-index.ts';
 import type { FollowedRows } from './rows.ts';
 
@@ -18,9 +19,6 @@ const maxIndexedKeys = 8;
 /** A row with a longer list is a candidate for every value, so that it takes no more memory than other rows. */
 const maxValuesOfRow = 4;
 const anyValue = 'any';
-
-/** A search has no pause before it has fixed its rows. So it scans if an index lacks more changes than this. */
-const maxBacklog = 500;
 
 const keyOfValue = (value: unknown): string => `=${value}`;
 

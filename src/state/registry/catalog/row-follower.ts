@@ -7,6 +7,9 @@ import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type ChangeMarks, presentMark, type RowChanges } from './change-marks.ts';
 import type { FollowedRows, Row } from './rows.ts';
 
+/** A search has no pause before it has fixed its rows. So it scans if an index lacks more changes than this. */
+export const maxBacklog = 500;
+
 /** Replaces what an index knows about a slot. The row is `undefined` if the slot is free. */
 export type RowVisitor = (slot: number, row: Row | undefined) => void;
 

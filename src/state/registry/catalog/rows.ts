@@ -52,6 +52,16 @@ function stateOf(state: RowState): RowState {
 // A new field of the state fails to compile here. Test it in `stateOf`, where a plain state would drop it, and then list it.
 null as unknown as keyof RowState satisfies 'status' | 'presumed' | 'maintenance' | 'checks' | 'leaderToken';
 
+/** Whether no filter can tell two states apart. */
+function isSelectedAlike(one: RowState | undefined, other: RowState): boolean {
+  return (
+    one?.status === other.status &&
+    one.presumed === other.presumed &&
+    one.maintenance?.draining === other.maintenance?.draining &&
+    one.leaderToken === other.leaderToken
+  );
+}
+
 function rejectFreeSlot(slot: number): never {
   throw new Error(`Slot ${slot} has no row.`);
 }
@@ -207,7 +217,8 @@ export class Rows extends RowReader {
     const position = slot % rowsPerPage;
     const first = position * numbersPerRow;
     const isOther = registrations[position] !== registration;
-    if (isOther || numbers[first + column.revision] !== instance.revision) this.#changes?.note(slot, isOther);
+    const isNewer = numbers[first + column.revision] !== instance.revision;
+    if (isOther || isNewer || !isSelectedAlike(states[position], instance)) this.#changes?.note(slot, isOther);
     registrations[position] = registration;
     states[position] = stateOf(instance);
     numbers[first + column.leaseId] = instance.leaseId;
