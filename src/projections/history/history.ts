@@ -12,7 +12,7 @@ import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import type { Change } from '../../state/registry/catalog/status-runs.ts';
 import type { Position } from '../../state/registry/command-executor.ts';
 import { memoryOfEvents } from './archive/archive-pages.ts';
-import { maxFoundBytes, searchArchive } from './archive/archive-search.ts';
+import { EmptyPages, maxFoundBytes, searchArchive } from './archive/archive-search.ts';
 import type { EventArchive } from './archive/event-archive.ts';
 import { clusterEventsOfPage } from './cluster-event-reads.ts';
 import { EventHistory, type HistoryStart } from './event-history.ts';
@@ -71,6 +71,12 @@ export interface NextEvents {
   readonly eventOf: (revision: number) => RegistryEvent | undefined;
 }
 
+/** What the earlier searches with one filter have found, in memory and in the archive. */
+interface KnownFilter {
+  readonly changes: PastChanges;
+  readonly emptyPages: EmptyPages;
+}
+
 /** The events of one member, for watches and searches. The latest are in memory, and older ones in the archive on disk. */
 export class History {
   readonly limits: HistoryLimits;
@@ -84,7 +90,7 @@ export class History {
   #topics: TopicIndex;
   /** Searches run one at a time, because each builds a list of all matching changes. */
   readonly #searches = new OneAtATime();
-  #filters = new RecentMap<string, PastChanges>(maxRememberedFilters);
+  #filters = new RecentMap<string, KnownFilter>(maxRememberedFilters);
   /** The cached result pages. Equal queries share one page until the next change. */
   #pages: ReturnType<typeof newPages> | null = null;
   #longCatchUps = 0;
@@ -185,6 +191,7 @@ export class History {
     this.#beforeRecall = null;
     this.#topics = this.#topicsFrom(state);
     this.#archive?.continueFrom(state);
+    this.#filters = new RecentMap(maxRememberedFilters);
     this.#pages = null;
   }
 
@@ -243,7 +250,8 @@ export class History {
     requester.check?.();
     const before = Math.min(query.before ?? begins_after + 1, begins_after + 1);
     const from = { before, searchedMs: Date.parse(begins_at) };
-    const older = await searchArchive(this.#archive, query, from, this.#scheduler, requester);
+    const { emptyPages } = this.#filterOf(query);
+    const older = await searchArchive(this.#archive, query, from, emptyPages, this.#scheduler, requester);
     return { ...read, page: { ...read.page, ...older } };
   }
 
@@ -256,21 +264,22 @@ export class History {
       // left.
       check?.();
       // A running search is not cancelled with its first client, because other clients may share the result.
-      const result = Promise.resolve(this.#scheduler.inSlices(this.#changesFor(query).reading(query), { client }));
+      const reading = this.#filterOf(query).changes.reading(query);
+      const result = Promise.resolve(this.#scheduler.inSlices(reading, { client }));
       pages.set(key, { limit: query.limit ?? defaultHistoryLimit, result });
       return result;
     };
     return pages.get(key)?.result ?? this.#searches.run(client, () => pages.get(key)?.result ?? begin());
   }
 
-  #changesFor({ before: _before, grouped: _grouped, limit: _limit, ...conditions }: HistoryQuery): PastChanges {
+  #filterOf({ before: _before, grouped: _grouped, limit: _limit, ...conditions }: HistoryQuery): KnownFilter {
     const key = JSON.stringify(conditions);
-    let changes = this.#filters.get(key);
-    if (!changes) {
-      changes = new PastChanges(() => this.#recent, conditions);
-      this.#filters.set(key, changes);
+    let known = this.#filters.get(key);
+    if (!known) {
+      known = { changes: new PastChanges(() => this.#recent, conditions), emptyPages: new EmptyPages() };
+      this.#filters.set(key, known);
     }
-    return changes;
+    return known;
   }
 }
 

@@ -1,3 +1,4 @@
+import { RecentMap } from '../../../shared/base/recent-map.ts';
 import type { Requester, Scheduler } from '../../../shared/base/runtime/scheduler.ts';
 import type { HistoryPage, HistoryQuery } from '../../../shared/model/history.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
@@ -22,6 +23,20 @@ export const maxFoundBytes = maxArchiveReads * maxPageBytes;
 /** The caller has already searched the events in memory, from this revision and this time on. */
 type SearchStart = { readonly before: number; readonly searchedMs: number };
 
+/** Where a search stands after a page. */
+type Progress = Pick<ArchiveCursor, 'position' | 'searchedMs'>;
+
+/**
+ * The pages without a match for one filter, by the position from which a search has read them. Stored events never change, so
+ * a repeated search passes over these pages.
+ */
+export class EmptyPages extends RecentMap<number, Progress> {
+  constructor() {
+    // The map is sure to keep only half of its limit, and each repetition can begin at a new position.
+    super((4 * maxArchiveReads) / shareOfNamedRead);
+  }
+}
+
 /**
  * Searches the archive for a page of changes before a revision. The work for one response is limited, so the page can
  * be empty although older changes match.
@@ -30,6 +45,7 @@ export async function searchArchive(
   archive: EventArchive,
   query: HistoryQuery,
   from: SearchStart,
+  emptyPages: EmptyPages,
   scheduler: Scheduler,
   requester: Requester,
 ): Promise<Pick<HistoryPage, 'changes' | 'next' | 'searched_back_to'>> {
@@ -38,13 +54,14 @@ export async function searchArchive(
   const isWanted = wantedBy(query);
   const search = new IndexSearch(query);
   const rows = search.canSkip ? await archive.index(from.before, maxIndexRows, requester.client) : [];
-  const cursor = new ArchiveCursor(archive, search, rows, from);
+  const cursor = new ArchiveCursor(archive, search, rows, from, emptyPages);
   const events: RegistryEvent[] = [];
   let bytes = 0;
   while (bytes < maxFoundBytes && (grouped || events.length < limit)) {
     const older = await cursor.readOlder(requester.client);
     if (!older) break;
     const found = older.filter((event) => isWanted(event)).reverse();
+    if (found.length === 0) cursor.noteEmptyPage();
     for (const event of found) events.push(event);
     bytes += memoryOfEvents(found);
     await scheduler.next(requester);
@@ -69,6 +86,9 @@ class ArchiveCursor {
   readonly #archive: EventArchive;
   readonly #search: IndexSearch;
   readonly #rows: readonly IndexRow[];
+  readonly #emptyPages: EmptyPages;
+  /** The position from which the last page was read. */
+  #readFrom = 0;
   #nextRow = 0;
   #reads = 0;
 
@@ -77,7 +97,9 @@ class ArchiveCursor {
     search: IndexSearch,
     rows: readonly IndexRow[],
     { before, searchedMs }: SearchStart,
+    emptyPages: EmptyPages,
   ) {
+    this.#emptyPages = emptyPages;
     this.#archive = archive;
     this.#search = search;
     this.#rows = rows;
@@ -89,11 +111,24 @@ class ArchiveCursor {
   async readOlder(client: Requester['client']): Promise<readonly RegistryEvent[] | null> {
     while (this.#reads < maxArchiveReads && this.#nextRow < maxIndexRows && this.searchedMs >= this.#search.sinceMs) {
       const row = this.#takeRow();
-      if (!row || this.#search.mayMatch(row)) return this.#readPage(row, client);
-      this.position = row.firstRevision;
-      this.searchedMs = row.firstMs;
+      if (row && !this.#search.mayMatch(row)) {
+        this.position = row.firstRevision;
+        this.searchedMs = row.firstMs;
+        continue;
+      }
+      // An empty page counts although it is not read, so that a repeated search ends where the first one did.
+      this.#reads += row && this.#search.names.length > 0 ? shareOfNamedRead : 1;
+      const isStored = this.position > this.#archive.startRevision + 1;
+      const afterEmpty = isStored ? this.#emptyPages.get(this.position) : undefined;
+      if (!afterEmpty) return this.#readPage(row, client);
+      Object.assign(this, afterEmpty);
     }
     return null;
+  }
+
+  /** Remembers that the last result of `readOlder` has no match. */
+  noteEmptyPage(): void {
+    this.#emptyPages.set(this.#readFrom, { position: this.position, searchedMs: this.searchedMs });
   }
 
   /** Returns the row of the index for the page before `position`, if that page has one. */
@@ -108,7 +143,7 @@ class ArchiveCursor {
   async #readPage(row: IndexRow | undefined, client: Requester['client']): Promise<readonly RegistryEvent[] | null> {
     const { names } = this.#search;
     const before = this.position;
-    this.#reads += row && names.length > 0 ? shareOfNamedRead : 1;
+    this.#readFrom = before;
     const ofRow = row && (await this.#archive.pageOf(row, names, client));
     const page = ofRow ?? (await this.#archive.around(before - 1, client));
     if (!page) {

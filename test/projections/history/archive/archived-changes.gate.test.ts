@@ -119,6 +119,27 @@ test.each<[string, () => HistoryQuery, number[]]>([
   ]);
 });
 
+test('a repeated search reads only the pages that are new, or that have a match', async () => {
+  const [without, withOne] = [{ types: ['deregistered'] }, { since: timeOf(60), until: timeOf(61) }] as const;
+  const first = await history.search(without);
+  expect(first.page).toMatchObject({ changes: [], next: null });
+  const reads = vi.spyOn(archive, 'around');
+  await storeSingly(1);
+  expect((await history.search(without)).page.searched_back_to).toBe(first.page.searched_back_to);
+  // The second read finds the beginning of the archive.
+  expect(reads.mock.calls.map(([revision]) => revision)).toEqual([391, 50]);
+  for (const _search of [1, 2]) expect((await history.search(withOne)).page.changes).toMatchObject([{ revision: 60 }]);
+});
+
+test('a repeated search finds a match that has moved from the memory to the disk since', async () => {
+  const query = { types: ['deregistered'] } as const;
+  expect((await history.search(query)).page.changes).toEqual([]);
+  for (const event of machine.apply({ type: 'deregister', name: 'web', id: 'i-2', leaseId: null }).events)
+    history.append(event);
+  await storeSingly(20);
+  for (const _search of [1, 2]) expect((await history.search(query)).page.changes).toMatchObject([{ revision: 401 }]);
+});
+
 test.each(['missing', 'damaged'])('a search finds everything if a row of the index is %s', async (how) => {
   const key = '!0000000000000151';
   expect(await database.get(key)).toBeDefined();
