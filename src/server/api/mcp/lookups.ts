@@ -34,17 +34,20 @@ export async function oneOfEachService(
   maxReads = Number.POSITIVE_INFINITY,
 ): Promise<Map<string, InstanceRecord>> {
   const found = new Map<string, InstanceRecord>();
-  if (filter.services?.length === 0) return found;
+  let unread = filter.services?.toSorted();
   let page = { cursor: '', limit: maxRecordsPerRead };
-  for (let reads = 0; reads < maxReads; reads++) {
-    const { instances, next } = (await reader.run(operations.list, { ...filter, ...page })).value;
+  for (let reads = 0; reads < maxReads && unread?.length !== 0; reads++) {
+    // Each read counts the instances of all its services, so it names no more of them than its page can show.
+    const services = unread?.slice(0, page.limit);
+    const { instances, next } = (await reader.run(operations.list, { ...filter, services, ...page })).value;
     const known = found.size;
     for (const record of instances) if (!found.has(record.name)) found.set(record.name, record);
-    const last = instances.at(-1);
-    if (next === null || !last) break;
+    const last = (next === null ? services : instances.map(({ name }) => name))?.at(-1);
+    if (last === undefined) break;
+    unread = unread?.filter((name) => name > last);
     // The pages shrink while the services are large, because only one record of each service is needed.
-    const limit = Math.min(maxRecordsPerRead, recordsPerService * (found.size - known));
-    page = { cursor: cursorAfter({ name: last.name, id: lastId }), limit };
+    const limit = Math.min(maxRecordsPerRead, recordsPerService * Math.max(1, found.size - known));
+    page = { cursor: cursorAfter({ name: last, id: lastId }), limit };
   }
   return found;
 }
