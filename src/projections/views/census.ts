@@ -8,6 +8,7 @@ import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { Environment, Status } from '../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
+import { Dependents } from '../../state/registry/catalog/dependents.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { ServiceTable } from './service-table.ts';
 import type { Covers } from './subject.ts';
@@ -27,6 +28,7 @@ interface Part extends Counts {
 interface Counted {
   readonly parts: readonly Part[];
   readonly dependencies: readonly string[];
+  readonly dependenciesOfPreviews: readonly string[];
 }
 
 export class Totals {
@@ -38,6 +40,7 @@ export class Totals {
 
 const noCounts = (): Counts => ({ up: 0, unknown: 0, unhealthy: 0, serving: 0, notChecked: 0 });
 const countFields = Object.keys(noCounts()) as (keyof Counts)[];
+const none: readonly string[] = [];
 const censuses = new WeakMap<ReadonlyCatalog, Census>();
 
 /** Returns the census of a catalog, with at least the changes that were applied before the call. */
@@ -56,6 +59,8 @@ export class Census {
   /** The listed services that have no instance in an environment in which another service needs them. */
   readonly neededElsewhere = new Set<string>();
   readonly inPreviews = new Set<string>();
+  /** The dependencies of the previews, which the catalog's own index omits. */
+  readonly dependentsInPreviews = new Dependents(() => true, new Set());
   readonly #catalog: ReadonlyCatalog;
   readonly #counted = new ServiceTable<Counted>((name, service, before) => this.#counting(name, service, before));
   /** This table examines each service again after a change of that service or of a dependent. */
@@ -86,7 +91,20 @@ export class Census {
     const dependencies = service?.node().dependencies ?? [];
     this.#needed.outdate(this.#catalog, dependencies.concat(before?.dependencies ?? []));
     if (slice.isOver(dependencies.length)) yield;
-    return service && { parts, dependencies };
+    const dependenciesOfPreviews = service && this.inPreviews.has(name) ? yield* listingOfPreviews(service) : none;
+    yield* this.#changingDependents(name, before?.dependenciesOfPreviews ?? none, dependenciesOfPreviews);
+    return service && { parts, dependencies, dependenciesOfPreviews };
+  }
+
+  /** A dependency that stays is never absent, because a reader can look between two slices. */
+  *#changingDependents(name: string, before: readonly string[], after: readonly string[]): Sliced<void> {
+    if (before.length + after.length === 0) return;
+    const [old, current] = [new Set(before), new Set(after)];
+    for (const dependency of before.concat(after)) {
+      const depends = current.has(dependency);
+      if (depends !== old.has(dependency)) this.dependentsInPreviews.change(dependency, name, depends);
+      if (slice.isOver()) yield;
+    }
   }
 
   *#examiningNeeds(name: string, service: ListedService | undefined): Sliced<true | undefined> {
@@ -115,6 +133,17 @@ function setMembership(names: Set<string>, name: string, isMember: boolean): voi
 
 function add(sum: Counts, counts: Counts, sign: 1 | -1): void {
   for (const field of countFields) sum[field] += sign * counts[field];
+}
+
+/** Returns the distinct dependencies of a service's instances in previews. */
+function* listingOfPreviews(service: ListedService): Sliced<readonly string[]> {
+  const found = new Set<string>();
+  for (const { metadata } of service.profiles()) {
+    const { environment, dependencies = [] } = metadata;
+    if (isPreview(environment)) for (const each of dependencies) found.add(each);
+    if (slice.isOver(1 + dependencies.length)) yield;
+  }
+  return [...found];
 }
 
 function* countingParts(service: ListedService): Sliced<Part[]> {

@@ -14,7 +14,8 @@ export function* findingDependentsAmong(catalog: ReadonlyCatalog, name: string, 
   // The index omits the previews, and keeps only the number of very many dependents.
   const census = catalog.hasFurtherEnvironments ? yield* takingCensus(catalog) : undefined;
   const hasPreview = [...(census?.environments.keys() ?? [])].some((each) => isPreview(each) && covers(each));
-  const candidates = new Set([...(indexed ?? catalog.names), ...((hasPreview && census?.inPreviews) || [])]);
+  const inPreviews = census && hasPreview ? (census.dependentsInPreviews.of(name) ?? census.inPreviews) : [];
+  const candidates = new Set([...(indexed ?? catalog.names), ...inPreviews]);
   const declares = ({ metadata }: Profile) => covers(metadata.environment) && metadata.dependencies?.includes(name);
   const found: string[] = [];
   for (const candidate of candidates) {

@@ -37,13 +37,12 @@ export function* makingGraph(
   }
   const graph = yield* maker.making(nodes);
   const missing: MissingService[] = [];
-  const inside = new Set(names);
-  const isWanted = (name: string): boolean => !around || inside.has(name);
+  const wanted = names && new Set(names);
   for (const each of graph.missing) {
     if (slice.isOver()) yield;
-    if (isWanted(each.name)) missing.push({ ...each, verdict: yield* finder.judgingMissing(each.name) });
+    if (wanted?.has(each.name) ?? true) missing.push({ ...each, verdict: yield* finder.judgingMissing(each.name) });
   }
-  return { revision, value: { ...graph, missing, ...(!environment && (yield* listingPreviews(records, isWanted))) } };
+  return { revision, value: { ...graph, missing, ...(!environment && (yield* listingPreviews(records, wanted))) } };
 }
 
 class NodeFinder {

@@ -32,19 +32,20 @@ const crowdedEnvironments = 0.8 * maxFurtherEnvironments;
 
 /**
  * Returns the graph's fields on the previews that have an instance, or that have lost their last one without a stop.
- * @param isWanted selects the services
+ * @param wanted limits the result to these services, which spares the census of all others
  */
 export function* listingPreviews(
   records: Records,
-  isWanted: (service: string) => boolean,
+  wanted?: ReadonlySet<string>,
 ): Sliced<Pick<DependencyGraph, 'previews' | 'outside_previews'>> {
   const { catalog } = records;
   const verdicts = new Verdicts(records);
   const nodes = new Map<Environment, ServiceNode[]>();
   const oldestMs = new Map<Environment, number>();
   const outside: ServiceNode[] = [];
-  const running = catalog.hasFurtherEnvironments ? [...(yield* takingCensus(catalog)).inPreviews].filter(isWanted) : [];
-  const lost = [...records.rosters.claims.ofPreviews].filter(({ service }) => isWanted(service));
+  const candidates = wanted ?? (catalog.hasFurtherEnvironments ? (yield* takingCensus(catalog)).inPreviews : []);
+  const running = [...candidates].filter((name) => catalog.service(name)?.environments.some(isPreview));
+  const lost = [...records.rosters.claims.ofPreviews].filter(({ service }) => wanted?.has(service) ?? true);
   for (const name of new Set([...running, ...lost.map(({ service }) => service)])) {
     const service = beyondPreviews(catalog.service(name));
     if (service) outside.push(service.nodeOutsidePreviews());

@@ -1,14 +1,15 @@
 /** Compares what the reports read through their indexes with a scan of everything, after random changes. */
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { isFailure } from '../../../src/projections/history/event-history.ts';
 import { takingCensus } from '../../../src/projections/views/census.ts';
+import { findingDependentsAmong } from '../../../src/projections/views/dependents.ts';
 import { searching } from '../../../src/projections/views/search.ts';
 import { TaskIndex } from '../../../src/projections/views/task-index.ts';
 import { mayBeNear } from '../../../src/projections/views/why/place-marks.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { SearchHit } from '../../../src/shared/model/overview.ts';
-import type { Registration } from '../../../src/shared/replicated/records.ts';
+import type { Environment, Registration } from '../../../src/shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../src/state/registry/catalog/catalog.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration, throughSnapshot } from '../../harness/machine-driver.ts';
@@ -20,9 +21,11 @@ const words = ['prints', 'ships', 'counts'];
 
 class RandomFleet extends Incidents {
   readonly random: SimulatedRandom;
+  readonly #environments: readonly Environment[];
 
-  constructor(seed: string) {
+  constructor(seed: string, environments: readonly Environment[] = ['production', 'staging']) {
     super({ historyEvents: 150 });
+    this.#environments = environments;
     this.random = new SimulatedRandom(seed);
   }
 
@@ -66,7 +69,7 @@ class RandomFleet extends Incidents {
       owner: random.pick(['Web', 'ops']),
       region: random.pick(['eu-1', 'us-1']),
       dependencies: [random.pick([...services, 'webhooks'])],
-      environment: random.pick(['production', 'staging'] as const),
+      environment: random.pick(this.#environments),
     };
     const address = `http://${random.pick(['', 'app:hunter2@'])}${node.toLowerCase()}:${8000 + random.integer(50)}`;
     return { ...registration(name, id, metadata), version: `1.${random.integer(3)}.0`, interfaces: { REST: address } };
@@ -142,6 +145,39 @@ test.each(seeds)('the census and the search by task follow the changes of one ca
     const expected = find(new TaskIndex(Infinity), fresh);
     expect(find(index, round < 45 ? catalog : fresh)).toEqual(expected);
   }
+});
+
+test.each(seeds)('the dependents of a service are those that a scan finds, also in previews (seed %s)', (seed) => {
+  const environments = ['production', 'ann-on-staging', 'bob-on-staging'] as const;
+  const fleet = new RandomFleet(seed, environments);
+  let inPreviews = 0;
+  for (const round of fleet.rounds(25)) {
+    const { catalog } = round % 10 === 9 ? throughSnapshot(fleet.state) : fleet.state;
+    for (const name of round % 3 === 0 ? [] : [...services, 'webhooks']) {
+      const environment = fleet.random.pick(environments);
+      const scanned = Array.from(catalog.all(), (each) => each.registration)
+        .filter(({ metadata }) => metadata.environment === environment && metadata.dependencies?.includes(name))
+        .flatMap((each) => (each.name === name ? [] : each.name));
+      const found = inOneGo(findingDependentsAmong(catalog, name, (each) => each === environment));
+      expect(found).toEqual([...new Set(scanned)].sort());
+      if (environment !== 'production') inPreviews += found.length;
+    }
+  }
+  expect(inPreviews).toBeGreaterThan(20);
+});
+
+test('the search for dependents reads no other service of a preview', () => {
+  const fleet = new Incidents();
+  for (let number = 0; number < 50; number++) {
+    const metadata = { environment: 'ann-on-staging', dependencies: [`service-${number + 1}`] } as const;
+    const own = registration(`service-${number}`, 'one', metadata);
+    fleet.apply({ type: 'register', registration: own, validateDependencies: false });
+  }
+  const { catalog } = fleet.state;
+  inOneGo(takingCensus(catalog));
+  using reads = vi.spyOn(catalog, 'service');
+  expect(inOneGo(findingDependentsAmong(catalog, 'service-8', () => true))).toEqual(['service-7']);
+  expect(reads.mock.calls).toEqual([['service-7']]);
 });
 
 test.each(seeds)('the rosters list each environment whose last instance has crashed (seed %s)', (seed) => {
