@@ -104,6 +104,12 @@ const reads: readonly Read[] = [
   [{ of: 'everything' }, consulView(forms.state, { state: 'any', nodeMeta: ['rack:2'], near: '10.0.0.1' })],
   [{ of: 'everything' }, nodeListView],
   [{ of: 'everything', datacenter: 'us' }, consulView(forms.state, { state: 'any' })],
+  ...[
+    consulView(forms.nodes),
+    consulView(forms.names),
+    consulView(forms.state, { state: 'any', near: 'db-2' }),
+    consulView(forms.state, { state: 'critical' }),
+  ].map((view): Read => [{ of: 'everything', datacenter: '*' }, view]),
   ...['', 'ServiceWeights.Passing == 1'].map(
     (filter): Read => [{ of: 'everything' }, consulView(forms.names, { filter })],
   ),
@@ -131,12 +137,23 @@ const visibilities: readonly (Visibility | undefined)[] = [
 
 /** Gives the view all visible instances, so that no index takes part. */
 function byFullScan(state: ProjectedState, [scope, view]: Read, visibility: Visibility | undefined): unknown {
-  const catalog = scope.of !== 'agent' && scope.datacenter ? state.copies.of(scope.datacenter) : state.catalog;
-  const instances = [...(catalog?.all() ?? [])].filter(({ registration }) => isVisible(visibility, registration));
+  const asked = scope.of === 'agent' ? undefined : scope.datacenter;
+  const regions = asked === '*' ? [undefined, ...Array.from(state.copies.all(), ([name]) => name).sort()] : [asked];
+  const instances = regions
+    .flatMap((region) => [...((region ? state.copies.of(region) : state.catalog)?.all() ?? [])])
+    .filter(({ registration }) => isVisible(visibility, registration));
   return inOneGo(view.make(instances, state.position));
 }
 
-const shown = (value: unknown): unknown => (Object(value).body ? String(Object(value).body) : value);
+/** A listing of all instances must come from its parts, so its view gets no way to take them at once. */
+function withoutScan([scope, view]: Read): Read {
+  return [scope, scope.of === 'everything' ? { ...view, make: () => expect.unreachable('a full scan') } : view];
+}
+
+function shown(value: unknown): unknown {
+  const { body, regions } = Object(value);
+  return body ? { body: String(body), regions: regions?.toSorted() } : value;
+}
 
 /** Returns one of the many instances of a crowded node. The same number can move to another node later. */
 function crowdRegistration(random: SeededRandom, number: number): Registration {
@@ -199,7 +216,7 @@ test.each([
     if (round % 100 === 99) listings = start();
     for (let count = 0; count < 12; count++) {
       const [read, visibility] = [asked[random.integer(asked.length)] as Read, visibilities[random.integer(3)]];
-      const ask = () => listings.read(...read, { visibility });
+      const ask = () => listings.read(...withoutScan(read), { visibility });
       if (count === 0) {
         changesInPauses = 3;
         const first = ask();

@@ -17,7 +17,7 @@ import { presentMark } from '../../../state/registry/catalog/change-marks.ts';
 import type { Row, RowReader } from '../../../state/registry/catalog/rows.ts';
 import { rowIndexOf } from './indexed-rows.ts';
 import { collectingVisible, fixedRows } from './listed-instances.ts';
-import { UsedPeers } from './service-peers.ts';
+import { UsedPeers, type Visible } from './service-peers.ts';
 
 /** A bucket with more rows is split, and stays so until it is empty. */
 const crowdedRows = 64;
@@ -43,70 +43,111 @@ interface Update {
 
 export class FollowedNodes<T> {
   readonly peers = new UsedPeers();
+  readonly #parts: NodeParts<T>;
+  readonly #regions: readonly FollowedRegion<T>[];
+
+  /** @param regions the number of catalogs that each update gets */
+  constructor(view: PartedView<T>, regions: number) {
+    this.#parts = view.newParts();
+    this.#regions = Array.from(
+      { length: regions },
+      (_, at) => new FollowedRegion(view, this.#parts, (part) => part * regions + at),
+    );
+  }
+
+  get bytes(): number {
+    return this.#regions.reduce((sum, { bytes }) => sum + bytes, this.#parts.bytes);
+  }
+
+  /** Returns false if the parts must be built anew, for example because a snapshot has replaced a catalog. */
+  canFollow(visible: Visible): boolean {
+    const { catalogs } = visible;
+    return (
+      catalogs.length === this.#regions.length &&
+      catalogs.every((catalog, at) => this.#regions[at]?.hasFollowed(catalog)) &&
+      this.peers.holdAmong(visible)
+    );
+  }
+
+  /** Returns the response for the state at the first step. Only one update may run at a time. */
+  *updating(visible: Visible, origin: IndexOrigin): Sliced<T> {
+    const shared = { visibility: visible.visibility, origin, peers: this.peers.among(visible) };
+    const updates = visible.catalogs.flatMap((catalog, at) => this.#regions[at]?.beginUpdate(catalog, shared) ?? []);
+    for (const update of updates) yield* update;
+    return yield* this.#parts.joining();
+  }
+}
+
+/** Sets the parts that have the nodes of one region. */
+class FollowedRegion<T> {
   readonly #view: PartedView<T>;
   readonly #parts: NodeParts<T>;
+  readonly #numberOf: (part: number) => number;
   /** For each split bucket, the slots of the first instances of its nodes. */
   readonly #firstsOf = new Map<number, readonly number[]>();
   readonly #slotsWithParts = new Set<number>();
   /** The parts have all changes up to this mark. It is absent until the first update has ended. */
   #mark: number | undefined;
 
-  constructor(view: PartedView<T>) {
+  /** @param numberOf gives a part a number that no other region uses */
+  constructor(view: PartedView<T>, parts: NodeParts<T>, numberOf: (part: number) => number) {
     this.#view = view;
-    this.#parts = view.newParts();
+    this.#parts = parts;
+    this.#numberOf = numberOf;
   }
 
   get bytes(): number {
-    return this.#parts.bytes + bytesPerRowPart * this.#slotsWithParts.size;
+    return bytesPerRowPart * this.#slotsWithParts.size;
   }
 
-  /** Returns false if the parts must be built anew, for example because a snapshot has replaced the catalog. */
-  canFollow(catalog: ReadonlyCatalog, visibility: Visibility | undefined): boolean {
-    const isOfCatalog = (this.#mark ?? 0) >= catalog.rows.changes.all.first;
-    return isOfCatalog && this.peers.holdAmong({ catalogs: [catalog], visibility });
+  hasFollowed({ rows }: ReadonlyCatalog): boolean {
+    return (this.#mark ?? 0) >= rows.changes.all.first;
   }
 
-  /** Returns the response for the state at the first step. Only one update may run at a time. */
-  *updating(catalog: ReadonlyCatalog, visibility: Visibility | undefined, origin: IndexOrigin): Sliced<T> {
+  /** Fixes the rows at once, so that later changes do not affect the work that it returns. */
+  beginUpdate(catalog: ReadonlyCatalog, shared: Omit<Update, 'changed' | 'outdated'>): Sliced<void> {
     const changed = this.#mark === undefined ? [] : catalog.rows.changes.all.since(this.#mark);
     const update: Update = {
-      visibility,
-      origin,
-      peers: this.peers.among({ catalogs: [catalog], visibility }),
+      ...shared,
       changed: new Set(changed),
       outdated: new Set(changed.filter((slot) => this.#slotsWithParts.has(slot))),
     };
     const buckets = this.#changedBuckets(catalog, changed);
     const total = buckets.reduce((sum, [, { length }]) => sum + length, 0);
-    // The rows are fixed before the first pause, so that later changes do not affect them.
     const steps = buckets.map(([bucket, slots]) =>
       (slots.length > crowdedRows && this.#parts.settingEach) || this.#firstsOf.has(bucket)
         ? this.#settingSplit(bucket, slots, catalog.rows.frozen(), update)
         : this.#settingWhole(bucket, fixedRows(catalog, slots, total), update),
     );
-    const mark = presentMark();
+    return this.#updating(steps, update, presentMark());
+  }
+
+  *#updating(steps: readonly Sliced<void>[], update: Update, mark: number): Sliced<void> {
     for (const step of steps) {
       yield* step;
       if (slice.isOver()) yield;
     }
     for (const slot of update.outdated) {
       this.#slotsWithParts.delete(slot);
-      yield* this.#parts.setting(partOfSlot(slot), [], origin, update.peers);
+      yield* this.#setting(partOfSlot(slot), [], update);
       if (slice.isOver()) yield;
     }
     this.#mark = mark;
-    return yield* this.#parts.joining();
   }
 
-  *#settingWhole(bucket: number, given: Iterable<Row>, { visibility, origin, peers }: Update): Sliced<void> {
+  #setting(part: number, instances: readonly Instance[], { origin, peers }: Update): Sliced<void> {
+    return this.#parts.setting(this.#numberOf(part), instances, origin, peers);
+  }
+
+  *#settingWhole(bucket: number, given: Iterable<Row>, update: Update): Sliced<void> {
     const rows = [...given];
     const shown = this.#view.mayShowAny(rows) ? rows.sort(byLease) : [];
-    yield* this.#parts.setting(bucket, yield* collectingVisible([shown], visibility), origin, peers);
+    yield* this.#setting(bucket, yield* collectingVisible([shown], update.visibility), update);
   }
 
   *#settingSplit(bucket: number, slots: readonly number[], rows: RowReader, update: Update): Sliced<void> {
     const known = this.#firstsOf.get(bucket);
-    if (!known) yield* this.#parts.setting(bucket, [], update.origin, update.peers);
+    if (!known) yield* this.#setting(bucket, [], update);
     else if (slots.length > 0 && !known.some((slot) => update.changed.has(slot))) {
       const changed = slots.filter((slot) => update.changed.has(slot));
       const firsts = yield* this.#settingRows([...known, ...changed], rows, update);
@@ -126,7 +167,7 @@ export class FollowedNodes<T> {
       this.#slotsWithParts.add(slot);
       update.outdated.delete(slot);
     }
-    const partOf = (instance: Instance): number => partOfSlot(slotOf(instance));
+    const partOf = (instance: Instance): number => this.#numberOf(partOfSlot(slotOf(instance)));
     const setting = this.#parts.settingEach?.(partOf, instances, update.origin, update.peers);
     return setting ? (yield* setting).map(slotOf) : [];
   }

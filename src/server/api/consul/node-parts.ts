@@ -15,15 +15,20 @@ export interface BodyParts<Item> {
 
 /** The elements that one instance adds to a list. */
 export interface ListItem {
-  /** The list is sorted by this number, and then by the lease id. */
+  /** The list is sorted by this number, then by the region, and then by the lease id. */
   readonly rank: number;
+  /** The local region has the empty name. */
+  readonly region: string;
   readonly leaseId: number;
   /** The JSON of the elements, with commas between them. */
   readonly text: string;
   isReplaced?: true;
 }
 
-const inOrder = (one: ListItem, other: ListItem): number => one.rank - other.rank || one.leaseId - other.leaseId;
+const inOrder = (one: ListItem, other: ListItem): number =>
+  one.rank - other.rank ||
+  Number(one.region > other.region) - Number(one.region < other.region) ||
+  one.leaseId - other.leaseId;
 
 const bytesPerItem = 150;
 const itemsPerChunk = 128;
@@ -70,6 +75,34 @@ export class ListParts implements BodyParts<ListItem> {
     const body = inOwnMemory(yield* concatenating([...chunks, Buffer.from(']')]));
     if (!body.equals(this.#body)) this.#body = body;
     return this.#body;
+  }
+}
+
+const bytesPerShownPart = 50;
+
+/** Knows the peer regions that have an item in a part. */
+export class ShownRegions {
+  readonly #byPart = new Map<number, string>();
+  readonly #partsOf = new Map<string, number>();
+
+  get bytes(): number {
+    return bytesPerShownPart * this.#byPart.size;
+  }
+
+  /** @param region is `undefined` if the part is local or empty */
+  set(part: number, region: string | undefined): void {
+    this.#count(this.#byPart.get(part), -1);
+    this.#count(region, 1);
+    if (region === undefined) this.#byPart.delete(part);
+    else this.#byPart.set(part, region);
+  }
+
+  all(): readonly string[] {
+    return [...this.#partsOf].flatMap(([region, parts]) => (parts > 0 ? region : []));
+  }
+
+  #count(region: string | undefined, change: 1 | -1): void {
+    if (region !== undefined) this.#partsOf.set(region, (this.#partsOf.get(region) ?? 0) + change);
   }
 }
 
