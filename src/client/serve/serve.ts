@@ -1,4 +1,5 @@
 import type { Cluster } from 'node:cluster';
+import { accepts } from '../../shared/base/own-address.ts';
 import { servedAs } from '../../shared/model/served-as.ts';
 import type { ClusterService } from '../../shared/model/service.ts';
 import { servedAsKey } from '../../shared/replicated/drains/served-mark.ts';
@@ -15,7 +16,7 @@ import type { KeepOptions } from '../registration/keep-options.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
 import { followAddress } from './moving.ts';
 import { isDetected, outwardHost, ownHost } from './own-host.ts';
-import { accepts, boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
+import { boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
 import { leaveOpen, shutDown } from './shutdown.ts';
 import { stopAtSignal } from './signals.ts';
 import { trafficOf } from './traffic.ts';

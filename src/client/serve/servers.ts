@@ -1,6 +1,7 @@
 /** Waits until a server accepts connections. */
 
 import type { Server } from 'node:http';
+import { accepts } from '../../shared/base/own-address.ts';
 import { invalidParameter } from '../../shared/replicated/errors.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
@@ -55,11 +56,4 @@ export async function waitForPort(host: string, port: number, signal: AbortSigna
 function warnLater(cause: string): () => void {
   const text = `The service is not registered yet, because ${cause}.`;
   return systemFacilities.after(warnAfterMs, () => warn(text, 'ManifestRegistrationWarning'));
-}
-
-export function accepts(host: string, port: number): Promise<boolean> {
-  const socket = process.getBuiltinModule('node:net').connect({ host, port, timeout: 1_000 });
-  return new Promise<boolean>((resolve) => {
-    for (const event of ['connect', 'error', 'timeout']) socket.on(event, () => resolve(event === 'connect'));
-  }).finally(() => socket.destroy());
 }

@@ -77,6 +77,10 @@ export class LocalCompat implements CompatService {
     return this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0;
   }
 
+  remembers(service: string): boolean {
+    return this.#context.state.rosters.of(service).length > 0;
+  }
+
   memberIds(): readonly string[] {
     return memberIds(this.#context.standing.membership);
   }

@@ -287,6 +287,10 @@ export class Call implements CallState {
     return this.#caller.identity;
   }
 
+  get logger(): Pipeline['services']['logger'] {
+    return this.#pipeline.services.logger;
+  }
+
   get source(): Source {
     return this.#caller.source;
   }

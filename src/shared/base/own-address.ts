@@ -131,3 +131,11 @@ export async function hostProblem(host: string, machine = thisMachine): Promise<
     text: `${address} belongs to the local bridge ${bridge}, which other machines usually cannot reach`,
   };
 }
+
+/** Returns whether a server accepts connections at this address. */
+export function accepts(host: string, port: number): Promise<boolean> {
+  const socket = process.getBuiltinModule('node:net').connect({ host, port, timeout: 1_000 });
+  return new Promise<boolean>((resolve) => {
+    for (const event of ['connect', 'error', 'timeout']) socket.on(event, () => resolve(event === 'connect'));
+  }).finally(() => socket.destroy());
+}

@@ -12,13 +12,22 @@ import type { Call } from '../call.ts';
 import type { Freshness } from '../call-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
-import { parseFreshness, parseWaitMs, setIndexHeaders, valuesOf } from './requests.ts';
+import { parseFreshness, parseWaitMs, refuseOtherDatacenter, setIndexHeaders, valuesOf } from './requests.ts';
 import type { Built } from './views.ts';
 
 /** Returns the regions that the parameter `dc` asks for, as the `datacenter` of a `ListingScope`. */
 export function askedDatacenter(request: RestRequest, { datacenter }: CompatOptions): string | undefined {
   const [dc] = valuesOf(request, 'dc');
   return dc ? listedDatacenter(dc, datacenter) : undefined;
+}
+
+/**
+ * A client sends its datacenter with every request. So `nearest` and `all`, which include this cluster, must read its members.
+ * @throws RegistryError if the parameter `dc` names one other region
+ */
+export function refuseMembersOfOtherRegion(request: RestRequest, options: CompatOptions): void {
+  const asked = askedDatacenter(request, options);
+  if (asked !== undefined && isPeerRegion(asked)) refuseOtherDatacenter(request, options.datacenter);
 }
 
 /** Returns the names of all regions. Consul's clients expect their own datacenter first, and the others by distance. */

@@ -26,7 +26,7 @@ import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
-import { defaultAddressOf } from './default-address.ts';
+import { defaultAddressOf, parseOwnService } from './default-address.ts';
 import { onFastPath } from './fast-path.ts';
 import { type ConsulSelection, type Form, forms } from './forms.ts';
 import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
@@ -37,17 +37,8 @@ import { listMembers, serverOf } from './members.ts';
 import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts';
 import { ownNodeOf, scopeOfShownNode } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
-import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import {
-  flagOf,
-  parseHostedNode,
-  prepare,
-  refuseOtherDatacenter,
-  resolveAgent,
-  restOfPath,
-  sendError,
-  valuesOf,
-} from './requests.ts';
+import { askedDatacenter, datacentersOf, readListing, refuseMembersOfOtherRegion } from './regions.ts';
+import { flagOf, parseHostedNode, prepare, resolveAgent, restOfPath, sendError, valuesOf } from './requests.ts';
 import { viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -262,11 +253,11 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
   const write = <In extends { readonly agent: string }>(
     path: string,
     operation: Operation<In, void>,
-    inputOf: (request: RestRequest, agent: string) => Omit<In, 'agent'>,
+    inputOf: (request: RestRequest, agent: string) => Eventually<Omit<In, 'agent'>>,
   ) =>
     route('PUT', `/agent/${path}`, operation, async (request, reply) => {
       const agent = resolveAgent(request, options);
-      await request.call.run(operation, { ...inputOf(request, agent), agent } as In);
+      await request.call.run(operation, { ...(await inputOf(request, agent)), agent } as In);
       reply.send();
     });
   const update = (path: string, resultOf: (request: RestRequest) => CheckResult) =>
@@ -275,8 +266,8 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       result: resultOf(request),
     }));
   return [
-    write('service/register', operations.registerConsulService, (request, agent) => ({
-      service: parseService(request.body, agent, defaultAddressOf(request, options)),
+    write('service/register', operations.registerConsulService, async (request, agent) => ({
+      service: await parseOwnService(request, agent, options),
       keepsChecks: !flagOf(request, 'replace-existing-checks'),
     })),
     ...hostedRoutes(options),
@@ -397,14 +388,14 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
   ) =>
     route('GET', path, operations.directory, (request, reply) => {
       // Consul ignores `dc` only where it does not ask the servers of a datacenter.
-      if (path.startsWith('/status/')) refuseOtherDatacenter(request, datacenter);
+      if (path.startsWith('/status/')) refuseMembersOfOtherRegion(request, options);
       return andThen(request.call.run(operations.directory, undefined), ({ members, leader }) =>
         sendJson(reply, bodyOf(members, leader, request)),
       );
     });
   const ofOperator = (path: string, respond: (status: ClusterStatus, reply: RestReply) => void) =>
     route('GET', `/operator/${path}`, operations.status, (request, reply) => {
-      refuseOtherDatacenter(request, datacenter);
+      refuseMembersOfOtherRegion(request, options);
       return andThen(request.call.run(operations.status, 'brief'), (status) => respond(status, reply));
     });
   const addressOfLeader = (members: readonly ListedMember[], leader: string | null) =>

@@ -104,3 +104,20 @@ test('the name of a service is a prepared query that fails over', async () => {
   });
   expect((await get('query/staging.billing/execute')).body).toMatchObject({ Service: 'billing', Nodes: [] });
 });
+
+test('the query of a service whose only instance has left has an empty result', async () => {
+  const { get, register, member } = await start();
+  await register('mailer', 'a', '10.0.0.2:80');
+  await member.registry.deregister({ name: 'mailer', id: 'a' });
+  expect(await get('query/mailer/execute')).toMatchObject({ status: 200, body: { Nodes: [] } });
+});
+
+test.each(['status/leader', 'status/peers', 'operator/raft/configuration', 'operator/autopilot/health'])(
+  '%s fails only for a datacenter that does not include this cluster',
+  async (path) => {
+    const { get } = await start();
+    const names = ['dc1', 'local', 'nearest', 'all', 'us', 'unknown'];
+    const statuses = await Promise.all(names.map(async (dc) => (await get(`${path}?dc=${dc}`)).status));
+    expect(statuses).toEqual([200, 200, 200, 200, 500, 500]);
+  },
+);
