@@ -157,6 +157,9 @@ class HttpServer(Wsgiref):
         assert self.program.stdout
         self.assertIn("lifespan ended\n" if self.kind == "uvicorn" else "returned\n", self.program.stdout)
         self.assertLess(time.monotonic() - stopped, 8)
+        assert self.program.stderr
+        warning = next(line for line in self.program.stderr if "stream of events" in line)
+        self.assertRegex(warning, "at '/events' until the grace of 8 s is over.* end it in your clean-up")
         self.program.kill()
         silent.close()
 

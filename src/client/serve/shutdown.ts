@@ -4,7 +4,7 @@ import type { Server } from 'node:net';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
 import { type NodeServer, type ServerOwner, serverOf } from './servers.ts';
-import { type Traffic, trafficOf } from './traffic.ts';
+import { type FeedAge, type Traffic, trafficOf } from './traffic.ts';
 
 /** The port closes after this time without a request. The longer time applies if a request has arrived recently. */
 const idleQuietMs = 200;
@@ -40,31 +40,30 @@ interface Shutdown {
 interface StopPlan {
   readonly deadlineMs: number;
   readonly cleanUpDueMs: number;
-  /** A stream that has already lasted longer than the grace is taken for a live feed, which would not end within it. */
-  readonly oldestStreamMs: number;
+  readonly feedAge: FeedAge;
 }
 
 function planStop(graceMs: number): StopPlan {
   const nowMs = monotonicMs();
   const cleanUpDueMs = nowMs + graceMs * shareOfEventStreams;
-  return { deadlineMs: nowMs + graceMs, cleanUpDueMs, oldestStreamMs: nowMs - graceMs };
+  return { deadlineMs: nowMs + graceMs, cleanUpDueMs, feedAge: { graceMs, oldestMs: nowMs - graceMs } };
 }
 
 /** Ends one of several services on a server. Its clean-up waits for the requests that are open when its callers have left. */
 export async function leaveOpen(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
-  const { deadlineMs, cleanUpDueMs, oldestStreamMs } = planStop(graceMs);
+  const { deadlineMs, cleanUpDueMs, feedAge } = planStop(graceMs);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
   await endsBy(traffic?.openRequestsEnded(), deadlineMs);
-  while (close && traffic?.hasFinishingStreams(oldestStreamMs) && monotonicMs() < cleanUpDueMs)
+  while (close && traffic?.hasFinishingStreams(feedAge) && monotonicMs() < cleanUpDueMs)
     await sleep(systemFacilities, pollMs);
   await awaitCleanUp(close?.(), deadlineMs, shutdown);
 }
 
 export async function shutDown(shutdown: Shutdown): Promise<void> {
   const { server, close, graceMs } = shutdown;
-  const { deadlineMs, cleanUpDueMs, oldestStreamMs } = planStop(graceMs);
+  const { deadlineMs, cleanUpDueMs, feedAge } = planStop(graceMs);
   const cleanUp = (work: unknown): Promise<void> => awaitCleanUp(work, deadlineMs, shutdown);
   const traffic = server && trafficOf(serverOf(server));
   await untilQuiet(traffic, Math.min(maxDrainMs, graceMs / 3));
@@ -79,12 +78,12 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
   // `close` of a server ends only the connections that are idle at that moment.
   const sweep = setInterval(() => {
     traffic.closeIdleConnections();
-    const hasFinishingStreams = traffic.hasFinishingStreams(oldestStreamMs);
+    const hasFinishingStreams = traffic.hasFinishingStreams(feedAge);
     if (!traffic.hasOnlyEndlessStreams || (hasFinishingStreams && monotonicMs() < cleanUpDueMs)) return;
     onlyStreamsRemain();
     streamsEndMs = Math.min(streamsEndMs, monotonicMs() + streamsMs);
     if (monotonicMs() < streamsEndMs) return;
-    traffic.cutOffEndlessStreams(oldestStreamMs);
+    traffic.cutOffEndlessStreams(feedAge);
     if (hasFinishingStreams) releaseOwner?.();
   }, pollMs);
   const ended = endsBy(drained, deadlineMs).then((isInTime) => {
@@ -98,8 +97,18 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
   try {
     await cleanUp(ownerClosed).finally(() => cleanUp(close?.()));
   } finally {
+    const feed = !(await endsBy(ended, monotonicMs() + streamsMs)) && traffic.findPossibleFeed(feedAge);
+    if (feed) warnOfFeed(shutdown, feed);
     await ended;
   }
+}
+
+function warnOfFeed({ name, graceMs }: Shutdown, path: string): void {
+  warn(
+    `The service "${name}" waits for the stream of events at ${path} until its grace of ${graceMs} ms is over. If that ` +
+      'stream is a live feed, end it in the option close, or set graceMs below the time after which your supervisor kills the process.',
+    'ManifestStopWarning',
+  );
 }
 
 async function awaitCleanUp(work: unknown, deadlineMs: number, shutdown: Shutdown): Promise<void> {

@@ -6,6 +6,7 @@ import type { Http2ServerRequest, Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { memoize } from '../../shared/base/memoize.ts';
+import { RecentTexts } from '../../shared/base/recent-map.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { FiniteRoutes } from './finite-routes.ts';
 import { refuse, takeMark } from './refusal.ts';
@@ -19,6 +20,9 @@ const firstRequestMs = 1_000;
 /** A stream that has sent nothing for this long counts as a feed if an old stream of its URL is silent too. */
 const quietMs = 3_000;
 
+/** A server remembers the streams that their callers have left for at least half of this many URLs. */
+const maxLeftUrls = 200;
+
 /** An HTTP/2 session is cut with this error code. Otherwise its callers would see their streams end as usual. */
 const http2InternalError = 2;
 
@@ -31,6 +35,13 @@ interface Exchange {
   readonly arrivedMs: number;
   /** When the response to a GET last wrote something, or else when the request arrived. */
   sentMs: number;
+}
+
+/** A stream that has lasted longer than the grace is taken for a live feed, which would not end within it. */
+export interface FeedAge {
+  readonly graceMs: number;
+  /** The beginning of the stop, minus the grace. */
+  readonly oldestMs: number;
 }
 
 /** Several services can share a server, and so its traffic. */
@@ -51,6 +62,8 @@ export class Traffic {
   /** The key is the connection, or the stream in HTTP/2. */
   readonly #exchanges = new Map<Duplex, Exchange>();
   readonly #finiteRoutes = new FiniteRoutes();
+  /** For each URL, the longest time after which a caller has left its GET stream of events. */
+  readonly #leftAfterMs = new RecentTexts<number>(maxLeftUrls);
 
   constructor(server: Server) {
     this.#server = server;
@@ -116,9 +129,19 @@ export class Traffic {
     this.#exchanges.set(channel, exchange);
     (response ?? channel).once('close', () => {
       if (this.#exchanges.get(channel) === exchange) this.#exchanges.delete(channel);
-      if (isFinishedStream(exchange)) this.#finiteRoutes.add(exchange.url);
+      this.#noteEnd(exchange);
     });
     return true;
+  }
+
+  #noteEnd(exchange: Exchange): void {
+    const { request, response, url, arrivedMs, sentMs } = exchange;
+    // This spares ordinary responses the search of their headers.
+    if (!response || request.method !== 'GET' || (response.writableEnded && sentMs === arrivedMs)) return;
+    if (!hasEvents(request, response)) return;
+    const lastedMs = systemFacilities.monotonicMs() - arrivedMs;
+    if (isFinished(request, response)) this.#finiteRoutes.add(url);
+    else this.#leftAfterMs.set(url, Math.max(lastedMs, this.#leftAfterMs.peek(url) ?? 0));
   }
 
   /** Whether requests are open, and all of them are streams that do not end by themselves. */
@@ -126,19 +149,27 @@ export class Traffic {
     return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
   }
 
-  /** @param oldestMs a stream that began before this time can show that it is a live feed */
-  hasFinishingStreams(oldestMs: number): boolean {
-    return this.#findFinishingStreams(oldestMs).size > 0;
+  hasFinishingStreams(age: FeedAge): boolean {
+    return this.#findFinishingStreams(age).size > 0;
+  }
+
+  /** Returns the path of a stream for which the stop waits, although its route has never finished one. */
+  findPossibleFeed(age: FeedAge): string | undefined {
+    return [...this.#findFinishingStreams(age)].find(({ url }) => !this.#finiteRoutes.has(url))?.url.split('?')[0];
   }
 
   /** A GET stream of events may well have an end, as the response of a language model does, and may pause for a whole grace. */
-  #findFinishingStreams(oldestMs: number): ReadonlySet<Exchange> {
+  #findFinishingStreams({ graceMs, oldestMs }: FeedAge): ReadonlySet<Exchange> {
     const streams = [...this.#exchanges.values()].filter((each) => each.response && isEndless(each));
     const sending = streams.filter(({ sentMs }) => sentMs >= oldestMs);
     // A busy feed always has young subscribers too, so an old stream that still sends decides for its whole URL.
     const old = streams.filter(({ arrivedMs, url }) => arrivedMs < oldestMs && !this.#finiteRoutes.has(url));
     const feeds = new Set(old.filter(({ sentMs }) => sentMs >= oldestMs).map(({ url }) => url));
-    const quietFeeds = new Set(old.map(({ url }) => url));
+    // The only subscriber of a quiet feed is often young, because a proxy has ended its earlier stream.
+    const resumed = streams.filter(
+      ({ url }) => (this.#leftAfterMs.peek(url) ?? 0) > graceMs && !this.#finiteRoutes.has(url),
+    );
+    const quietFeeds = new Set([...old, ...resumed].map(({ url }) => url));
     const quietSinceMs = systemFacilities.monotonicMs() - quietMs;
     const isFeed = ({ url, sentMs, request }: Exchange): boolean =>
       (sentMs < quietSinceMs ? quietFeeds : feeds).has(url) || isMcpFeed(request);
@@ -153,8 +184,8 @@ export class Traffic {
   }
 
   /** Cuts off the upgraded connections, and the streams of events for which `hasFinishingStreams` does not wait. */
-  cutOffEndlessStreams(oldestMs: number): void {
-    const finishing = this.#findFinishingStreams(oldestMs);
+  cutOffEndlessStreams(age: FeedAge): void {
+    const finishing = this.#findFinishingStreams(age);
     for (const [channel, exchange] of this.#exchanges)
       if (isEndless(exchange) && !finishing.has(exchange)) cutOff(channel, exchange);
   }
@@ -191,12 +222,11 @@ function isMcpFeed({ headers }: IncomingMessage): boolean {
   return ('mcp-session-id' in headers || 'mcp-protocol-version' in headers) && !('last-event-id' in headers);
 }
 
-/** Returns whether a closed exchange was a GET stream of events that has reached its end before its caller left. */
-function isFinishedStream({ request, response, arrivedMs, sentMs }: Exchange): boolean {
-  if (!response || sentMs === arrivedMs || !response.writableEnded) return false;
+/** Returns whether a closed response has reached its end before its caller left. */
+function isFinished(request: IncomingMessage, response: ServerResponse): boolean {
   // HTTP/2 ends the response of a stream that its caller has cancelled.
   const isCancelled = request.httpVersionMajor > 1 && (request as unknown as Http2ServerRequest).stream.aborted;
-  return !isCancelled && hasEvents(request, response);
+  return response.writableEnded && !isCancelled;
 }
 
 /** Ends an exchange so that its caller gets an error, and never takes the partial response for a complete one. */

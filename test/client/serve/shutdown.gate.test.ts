@@ -164,6 +164,29 @@ test.each([
   await Promise.all([...[old, young].map((each) => expect(each.text()).rejects.toThrow('terminated')), service.stop()]);
 });
 
+test('the only subscriber of a quiet feed is cut off if an earlier one has outlasted the grace', async () => {
+  const server = createServer((_, response) => {
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders();
+  }).listen(0);
+  const service = await serve(server, {});
+  const subscribe = async (path: string) => {
+    const [[, response], answer] = await Promise.all([once(server, 'request'), fetch(urlOf(server) + path)]);
+    return { response, answer, leave: () => Promise.all([once(response, 'close'), answer.body?.cancel()]) };
+  };
+  const earlier = await subscribe('feed');
+  skipGrace();
+  await earlier.leave();
+  await (await subscribe('job')).leave();
+  const [feed, job] = [await subscribe('feed'), await subscribe('job')];
+  const [result, stopped] = [job.answer.text(), service.stop()];
+  await expect.poll(() => server.listening, { timeout: 20_000 }).toBe(false);
+  skipTime(2.5 * endlessMs);
+  await expect(feed.answer.text()).rejects.toThrow('terminated');
+  job.response.end('data: done\n\n');
+  await stopped;
+  expect(await result).toBe('data: done\n\n');
+});
+
 test('a feed with a stream that is older than the grace is cut off at once, while another young stream finishes', async () => {
   const server = createServer(({ url }, response) => sendEvents(response, url === '/feed' ? Infinity : 40)).listen(0);
   const service = await serve(server, {});
@@ -252,14 +275,16 @@ test('a stream that sends for ever uses the grace, but the hooks of Fastify and 
   });
   await app.addHook('onClose', async () => void stream.write('app\n')).listen({ port: 0, host: '127.0.0.1' });
   const service = await serve(app, { graceMs: 7_000, close: () => stream.write('database\n') });
-  const { body } = await fetch(urlOf(app.server));
+  const { body } = await fetch(`${urlOf(app.server)}?token=secret`);
   let events = '';
   const read = async () => {
     for await (const chunk of body ?? []) events += Buffer.from(chunk);
   };
   await Promise.all([expect(read()).rejects.toThrow('terminated'), service.stop()]);
   expect(events).toMatch(/app\n.*database\ndata: 1/s);
-  expect(warnings).not.toHaveBeenCalled();
+  expect(warnings.mock.calls).toEqual([
+    [expect.stringMatching(/stream of events at \/ until .* end it in the option close/), 'ManifestStopWarning'],
+  ]);
 });
 
 const certificate = issueClientPortCertificate('s'.repeat(32), ['billing']);

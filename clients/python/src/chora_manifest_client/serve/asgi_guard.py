@@ -70,6 +70,9 @@ class AsgiGuard:
             if scope["type"] == "http" and exchange.is_refused:
                 await send({"type": "http.response.body"})
         finally:
+            # A framework cancels the stream of a lost caller, which then sends no last message.
+            if exchange.has_lost_caller:
+                self._feeds.note_end(exchange)
             self.open.discard(exchange)
 
     def _noting_response(self, exchange: Exchange, send: Send) -> Send:

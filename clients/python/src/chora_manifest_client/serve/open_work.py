@@ -53,6 +53,11 @@ class Grace:
         return min(self._began_at, time.monotonic()) - self.seconds
 
     @property
+    def has_clean_up_begun(self) -> bool:
+        """Whether the clean-up has been due for so long that the streams could react to it."""
+        return time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_EVENT_STREAMS + REACTION_SECONDS
+
+    @property
     def awaited_work(self) -> Tuple[Work, ...]:
         """The kinds of work for which the program's clean-up waits now."""
         is_due = time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_EVENT_STREAMS
