@@ -7,7 +7,9 @@ export const headerBytes = 12;
 
 export const responseCodeOf = (response: Buffer): number => (response[3] ?? 0) & 0xf;
 
-export const hasAnswers = (response: Buffer): boolean => response.readUInt16BE(6) > 0;
+export const answerCountOf = (response: Buffer): number => response.readUInt16BE(6);
+
+export const hasAnswers = (response: Buffer): boolean => answerCountOf(response) > 0;
 
 export const isResponse = (packet: Buffer): boolean => packet.length >= headerBytes && (packet[2] ?? 0) >= 0x80;
 

@@ -1,4 +1,5 @@
 import { Ending } from '../../client/calls/ending.ts';
+import { RecentTexts } from '../../shared/base/recent-map.ts';
 import { LogLimit } from '../../shared/base/runtime/log-limit.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { dnsQueryPath } from '../../shared/listeners/agent-protocol.ts';
@@ -11,7 +12,7 @@ import { parseObject } from '../json.ts';
 import { memoryLimits } from '../memory/answer-memory.ts';
 import { namesLeader, questionOf } from '../memory/questions.ts';
 import { queryFor, withOutsideAddresses } from './dns-aliases.ts';
-import { hasAnswers, plainQueryOf, withName } from './dns-messages.ts';
+import { answerCountOf, hasAnswers, plainQueryOf, withName } from './dns-messages.ts';
 import { encodeRecords, type Records, recordsOf, renamed, rotated, unresolvedHostOf, withTtl } from './dns-records.ts';
 import { OutageError } from './failover.ts';
 import type { ForwarderOptions } from './forwarder.ts';
@@ -47,10 +48,14 @@ const maxUdpBytes = 65_507;
 /** Limits the work for one query, however the aliases of services point to each other. */
 const maxFollowedAliases = 8;
 
+/** The agent warns once for each name whose response omits records, and remembers at most this many names. */
+const maxShortenedNames = 1_000;
+
 /** Answers DNS queries from the members, from memory, or from the recursors. */
 export class DnsResolver {
   readonly #options: DnsResolverOptions;
   readonly #warnings = new LogLimit();
+  readonly #shortenedNames = new RecentTexts<true>(maxShortenedNames);
   #recursions = 0;
 
   constructor(options: DnsResolverOptions) {
@@ -73,8 +78,8 @@ export class DnsResolver {
   }
 
   async #ask(query: Query, packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
-    const { recursors, domain, dnsConfig } = this.#options.settings();
-    const encode = (records: Records) => encodeRecords(records, query, !isTcp && !dnsConfig?.marksTruncation);
+    const { recursors, domain } = this.#options.settings();
+    const encode = (records: Records) => this.#encode(records, query, isTcp);
     const zone = this.#zoneOf(query.labels.join('.'));
     if (zone) {
       const found = await this.#askInZone(query, zone);
@@ -86,6 +91,23 @@ export class DnsResolver {
       if (found === 'SERVFAIL' && recursors.length === 0) return found;
     }
     return this.#askRecursors(recursors, packet, isTcp);
+  }
+
+  /** A caller cannot notice that a response without the mark of truncation omits records, so the log says it. */
+  #encode(records: Records, query: Query, isTcp: boolean): Buffer {
+    const isLastWord = !isTcp && !this.#options.settings().dnsConfig?.marksTruncation;
+    const response = encodeRecords(records, query, isLastWord);
+    const [sent, total] = [answerCountOf(response), records.answers.length];
+    if (!isLastWord || sent >= total) return response;
+    const name = query.labels.join('.');
+    if (!this.#shortenedNames.get(name) && this.#warnings.take()) {
+      this.#shortenedNames.set(name, true);
+      this.#options.log.warn(
+        { question: name, type: query.type, sent, total },
+        'a DNS response omits records that do not fit into the packet of its caller. If a program needs all of them, set dns_config { enable_truncate = true }',
+      );
+    }
+    return response;
   }
 
   #orFailure<Result>(asking: Promise<Result>): Promise<Result | 'SERVFAIL'> {

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import dnsPacket from 'dns-packet';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { worksCompletely } from '../../../src/agent/config/dry-run.ts';
 import { dryRunText } from '../../../src/cli/serve/dry-run-text.ts';
 import { call } from '../../harness/rest.ts';
@@ -151,6 +151,17 @@ test('only enable_truncate sends the caller of a large service to TCP', async ()
   expect(await ask('')).toEqual([false, 29]);
   expect(await ask('dns_config { enable_truncate = true }')).toEqual([true, 29]);
   expect(await ask('dns_config { enable_truncate = true }', { additionals: [edns()] })).toEqual([false, 40]);
+});
+
+test.each([
+  ['', [{ question: 'many.service.consul', type: 'A', sent: 29, total: 40 }]],
+  ['dns_config { enable_truncate = true }', []],
+])('with "%s", the log has these warnings of records that are omitted without a mark: %j', async (text, facts) => {
+  for (let at = 1; at <= 40; at++) await member.register('many', `m${at}`, `10.0.2.${at}:80`);
+  const log = { info() {}, warn: vi.fn(), error() {} };
+  const { find } = await agentWith(text, member, { log });
+  for (const name of ['web', 'many', 'many']) await find(`${name}.service.consul`);
+  expect(log.warn.mock.calls).toEqual(facts.map((each) => [each, expect.stringContaining('enable_truncate = true')]));
 });
 
 test.each(['corp.test', 'alt.consul'])('follows aliases in the domain %s, but not in a circle', async (domain) => {
