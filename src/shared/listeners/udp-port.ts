@@ -21,6 +21,15 @@ const maxAddresses = 128;
 /** Debian gives this address to the name of the host, although no interface lists it. */
 const addressOfHostName = '127.0.1.1';
 
+/**
+ * Lets the sockets of one port overlap. With `reusePort`, only the same user can add a socket, and so take the queries. Node.js
+ * has that option from version 22 on, and macOS lacks it.
+ */
+const overlapping =
+  process.platform === 'linux' && Number.parseInt(process.versions.node, 10) >= 22
+    ? { reusePort: true }
+    : { reuseAddr: true };
+
 /** Link-local addresses are omitted, because each container adds one, and a response leaves from the right one anyway. */
 function machineAddresses(): readonly string[] {
   const all = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
@@ -43,8 +52,12 @@ export class UdpPort {
   /** @throws if the port cannot be used */
   async listen(host: string, port: number): Promise<void> {
     const isEverywhere = host === '0.0.0.0' || host === '::';
-    await this.#bind(host, port, isEverywhere);
+    // Only a socket that overlaps no other fails if another program has the port.
+    await this.#bind(host, port, false);
     if (!isEverywhere || !this.#sockets.has(host)) return;
+    this.#unbind(host);
+    await this.#bind(host, port, true);
+    if (!this.#sockets.has(host)) return;
     this.#scans = setInterval(() => void this.#scan(host, port), scanMs).unref();
     await this.#scan(host, port);
   }
@@ -63,12 +76,12 @@ export class UdpPort {
     }
   }
 
-  async #bind(address: string, port: number, reuseAddr: boolean): Promise<void> {
+  async #bind(address: string, port: number, overlaps: boolean): Promise<void> {
     const { receive, ipv6Only = false, recvBufferSize, onError } = this.#options;
     const family = isIPv6(address) ? 6 : 4;
     const socket = createSocket({
       type: `udp${family}`,
-      reuseAddr,
+      ...(overlaps && overlapping),
       ipv6Only: ipv6Only && family === 6,
       ...(recvBufferSize && { recvBufferSize }),
       // Without `lookup`, Node.js would resolve the address of each client, which delays the response by a tick.

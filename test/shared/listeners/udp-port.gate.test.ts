@@ -21,3 +21,13 @@ test('a port on all interfaces responds from the address of the query, also if t
   addresses.push('127.0.0.3');
   await expect.poll(() => responderOf('127.0.0.3'), { timeout: patienceMs }).toBe('127.0.0.3');
 });
+
+test.each(['0.0.0.0', '127.0.0.1'])('refuses a port that another program shares at %s', async (address) => {
+  const [port = 0] = await freePorts(1);
+  const other = createSocket({ type: 'udp4', reuseAddr: true }).bind(port, address);
+  onTestFinished(() => void other.close());
+  await once(other, 'listening');
+  const udp = new UdpPort({ receive() {} });
+  onTestFinished(() => udp.close());
+  await expect(udp.listen('0.0.0.0', port)).rejects.toThrow('EADDRINUSE');
+});
