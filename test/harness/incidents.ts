@@ -83,7 +83,7 @@ export class Incidents extends MachineDriver {
     this.apply({ type: 'report-checks', reports: [report] });
   }
 
-  lapse(instance: string, to: 'unhealthy' | 'removed' = 'unhealthy'): void {
+  lapse(instance: string, to: 'unhealthy' | 'presumed' | 'removed' = 'unhealthy'): void {
     this.expire(this.#find(instance).leaseId, to);
   }
 

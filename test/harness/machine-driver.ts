@@ -66,7 +66,7 @@ export class MachineDriver {
   }
 
   /** Expires a lease as a leader of `term` would that knew the state as it is now. */
-  expire(leaseId: number, to: 'unhealthy' | 'removed', term = this.state.position.term): ApplyOutcome {
+  expire(leaseId: number, to: 'unhealthy' | 'presumed' | 'removed', term = this.state.position.term): ApplyOutcome {
     const heartbeatIndex = this.lease(leaseId).lastHeartbeatIndex;
     return this.apply({ type: 'expire', term, items: [{ leaseId, heartbeatIndex, to }] });
   }

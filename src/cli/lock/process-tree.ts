@@ -46,9 +46,11 @@ export class ProcessTree {
     if (facts) this.#known.set(pid, facts.start);
   }
 
-  /** Sends a signal to all processes of the tree, and remembers them. The signal 0 only remembers them. */
-  signal(signal: NodeJS.Signals | 0): void {
-    if (process.platform !== 'win32') signalAll(this.#living(), signal);
+  /** Sends a signal to all processes of the tree, and remembers them. The signal 0 only remembers them. @returns their ids */
+  signal(signal: NodeJS.Signals | 0): readonly number[] {
+    const living = process.platform === 'win32' ? [] : this.#living();
+    signalAll(living, signal);
+    return living;
   }
 
   /**

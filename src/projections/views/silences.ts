@@ -24,6 +24,9 @@ import { listOf } from './why/sentences.ts';
 /** A large registry records a mass silence up to this long after its first instance has become unhealthy. */
 const recordingMs = 15_000;
 
+const graceAdvice =
+  " If the hosts are gone for good, remove their instances or nodes. The members' option mass-silence-grace sets how long the instances keep their traffic.";
+
 const maxSilences = 10;
 const maxNames = 100;
 const maxNamedHosts = 5;
@@ -83,7 +86,8 @@ function* describingMass({ catalog, environment }: Records, mass: ClusterEvent, 
     if (slice.isOver()) yield;
     if ((silentSince(instance) ?? 0) >= Date.parse(at) - recordingMs && isSilentSince(instance, at)) nodes.add(node);
   }
-  return silenceOf(text, at, { ...group, nodes });
+  const advice = instances.length > failed.length ? graceAdvice : '';
+  return silenceOf(text + advice, at, { ...group, nodes });
 }
 
 function* describingGroup(group: SilentGroup, nowMs: number): Sliced<Silence> {

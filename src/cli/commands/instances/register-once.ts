@@ -10,6 +10,8 @@ import { renderData } from '../../terminal/output.ts';
 /** A probed instance may fail for this long before it is removed, because nothing would register it again. */
 const probedRemoveAfterSeconds = 86_400;
 
+const lateRemovalNote = ' That takes 24 hours, unless you set --remove-after.';
+
 const shortRemovalWarning =
   'warning: this cluster does not allow --remove-after 24h, so its own default applies, and a short failure can remove ' +
   'the instance for good. Set --remove-after to the longest time that the cluster allows, or add --permanent.\n';
@@ -21,15 +23,18 @@ export async function registerOnce(
 ): Promise<void> {
   const client = await clientFor(flags);
   const lasting = withLateRemoval(registration);
+  let isLate = lasting !== registration;
   const result = await client.register(lasting).catch(async (error: unknown) => {
     const isOfTtl = error instanceof RegistryError && (error.field === 'ttl' || error.field === 'ttl.remove_after');
-    if (lasting === registration || !isOfTtl) throw error;
+    if (!isLate || !isOfTtl) throw error;
+    isLate = false;
     const registered = await client.register(registration);
     io.writeError(shortRemovalWarning);
     return registered;
   });
   io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);
-  hint(io, `${outlookFor(registration, `${result.name}/${result.id}`)}\n`);
+  const delay = isLate ? lateRemovalNote : '';
+  hint(io, `${outlookFor(registration, `${result.name}/${result.id}`)}${delay}\n`);
 }
 
 /** Returns the same object unless only probes keep the instance registered, and the user has chosen no time. */

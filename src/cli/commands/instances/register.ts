@@ -314,8 +314,11 @@ async function whenReady(
   report: (text: string) => void,
 ): Promise<void> {
   const shown = formatAddress(address);
-  const state = 'mayBeUdp' in address ? 'no traffic yet' : 'not registered yet';
-  const text = `${state}: waiting until your service accepts connections at ${shown}`;
+  const waiting = `waiting until your service accepts connections at ${shown}`;
+  const text =
+    'mayBeUdp' in address
+      ? `no traffic yet: ${waiting}. If it listens elsewhere, name that address with --ready-at. If it has no port, give it an interface without one, such as CLI=NAME`
+      : `not registered yet: ${waiting}`;
   const notice = setTimeout(report, readyNoticeMs, text);
   try {
     if (!('mayBeUdp' in address)) await accepting(address, stopping);

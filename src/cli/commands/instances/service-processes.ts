@@ -38,7 +38,11 @@ export class ServiceProcesses {
    * @param mayHaveSignal whether the command may have passed the stop signal on
    */
   async end(signal: NodeJS.Signals, mayHaveSignal: boolean, report: (text: string) => void): Promise<void> {
-    if (!mayHaveSignal) this.#tree.signal(signal);
+    const left = this.#tree.signal(mayHaveSignal ? 0 : signal);
+    if (left.length > 0)
+      report(
+        `stopping the processes that your service has left: ${left.join(', ')}. If one must outlive your service, start it separately`,
+      );
     const later = mayHaveSignal ? setTimeout(() => this.#tree.signal(signal), passedOnMs) : undefined;
     await this.#tree.end(machineMs() + graceMs, true, (pids) =>
       report(`cannot end these processes of your service, and waits for them: ${pids.join(', ')}`),

@@ -87,6 +87,7 @@ async function started(name: string, flags: readonly string[], text = `registere
     await ended;
   });
   await eventually(async () => printed).toContain(text);
+  return () => printed;
 }
 
 function open(port: number): void {
@@ -106,6 +107,12 @@ test.each([
   open(port);
   await eventually(() => serving(name)).toMatchObject([{ id: before[0]?.id, status: 'up' }]);
   expect((await listed(name)).map((each) => each.checks?.map(({ type }) => type))).toEqual([checks]);
+});
+
+test('a service whose port stays closed is told how to get traffic', { timeout: 60_000 }, async () => {
+  const { port } = await scene();
+  const printed = await started('portless', ['--interface', `REST=http://127.0.0.1:${port}`]);
+  await expect.poll(printed, { timeout: 50_000 }).toMatch(/no traffic yet: .* --ready-at\. If it has no port/);
 });
 
 test('a drain that begins during the start outlasts it', async () => {
@@ -155,7 +162,9 @@ test.each(['"$@"; true', 'env -i "$@"; true', `trap 'kill $!; sleep 0.1' TERM; "
     const program = `process.once('SIGTERM', () => ${cleanUp}); net.createServer().listen(${port}); setTimeout(process.exit, 20000)`;
     const script = ['sh', '-c', line, 'sh', ...node(program)];
     const listens = () => waitFor(async () => (await isOpen()) || undefined, { timeoutMs: 10_000, what: 'the port' });
-    expect((await runUntilRegistered(['--interface', 'CLI=a'], script, listens)).code).toBe(143);
+    const { code, err } = await runUntilRegistered(['--interface', 'CLI=a'], script, listens);
+    expect(code).toBe(143);
+    expect(err).toMatch(/stopping the processes that your service has left: \d+\. .* start it separately/);
     expect([await isOpen(), readFileSync(file, 'utf8')]).toEqual([false, 'clean']);
   },
 );

@@ -134,6 +134,15 @@ test('instances that fell silent together get one line', () => {
   );
 });
 
+test('status says how to end the traffic to instances that only the grace keeps', () => {
+  const names = ['shop', 'mail', 'cart', 'db', 'web'];
+  for (const name of names) world.start(name, { host: `host-${name}` });
+  world.wait(30, ...names);
+  world.apply({ type: 'note-cluster', silence: { lasts: true, hosts: 5, silentHosts: 5, graceMs: 600_000 } }, '');
+  for (const name of names) world.lapse(name, 'presumed');
+  expect(status()).toMatch(/up to 10 min\. If the hosts are gone for good, remove .* mass-silence-grace/);
+});
+
 test('a mass silence is the only cause that status names, until it ends', () => {
   const names = ['shop', 'mail', 'cart', 'db', 'web'];
   const note = (lasts: boolean) =>
