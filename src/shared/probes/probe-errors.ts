@@ -19,6 +19,8 @@ const targetErrors: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: `The headers of the response are larger than ${maxHeaderBytes / 1024} KiB`,
 };
 
+export const noTlsOutput = 'The target does not speak TLS';
+
 /**
  * Turns the error of a connection into a result. The output depends only on the error's code and on OpenSSL's reason. The rest of
  * its message can contain text of the target, or a local port that differs each time and would cause a write at each probe.
@@ -37,8 +39,7 @@ export function resultOfError(error: unknown): ProbeResult {
 
 /** An alert is a refusal by the target. The other reasons are findings of the probe. */
 function describeHandshake(reason: string): string {
-  if (/wrong version number|packet length too long|unknown protocol/.test(reason))
-    return 'The target does not speak TLS';
+  if (/wrong version number|packet length too long|unknown protocol/.test(reason)) return noTlsOutput;
   const [, alert] = / alert (.+)/.exec(reason) ?? [];
   if (!alert) return `The TLS handshake failed: ${reason}`;
   if (/certificate|unknown ca/.test(alert))

@@ -39,10 +39,13 @@ test('a ping with TLS verifies the certificate unless verification is disabled',
 });
 
 test.each([
-  ['speaks HTTP/1.1', () => createHttp1Server(), false],
-  ['closes the connection', () => createTcpServer((socket) => socket.resume().end()), false],
-  ['expects TLS', () => createSecureServer(certificate), false],
-  ['does not expect TLS', () => createServer(), true],
-])('a target that %s fails before the timeout', async (_, create, tls) => {
-  expect(await ping(create(), { tls })).toMatch(/^critical: (?!No response)/);
+  ['speaks HTTP/1.1', () => createHttp1Server()],
+  ['closes the connection', () => createTcpServer((socket) => socket.resume().end())],
+  ['expects TLS', () => createSecureServer(certificate)],
+])('a target that %s fails before the timeout', async (_, create) => {
+  expect(await ping(create())).toMatch(/^critical: (?!No response)/);
+});
+
+test('a ping with TLS names the setting for a target without TLS', async () => {
+  expect(await ping(createServer(), { tls: true })).toMatch(/^critical: .*not speak TLS. Set h2ping_use_tls = false/);
 });
