@@ -17,7 +17,12 @@ import { invalidField } from '../../shared/replicated/errors.ts';
 import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
-import type { Registration, RegistrationBody, RegistrationResult } from '../../shared/replicated/records.ts';
+import type {
+  Environment,
+  Registration,
+  RegistrationBody,
+  RegistrationResult,
+} from '../../shared/replicated/records.ts';
 import { maxTtlSeconds } from '../../shared/replicated/records.ts';
 import type { SourceRecord } from '../../shared/replicated/sources/sources.ts';
 import { sealed } from '../../shared/replicated/validation/validation.ts';
@@ -77,8 +82,8 @@ export class LocalCompat implements CompatService {
     return this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0;
   }
 
-  remembers(service: string): boolean {
-    return this.#context.state.rosters.of(service).length > 0;
+  recentEnvironmentsOf(service: string): readonly Environment[] {
+    return this.#context.state.rosters.of(service).map(({ environment }) => environment);
   }
 
   memberIds(): readonly string[] {

@@ -112,6 +112,15 @@ test('the query of a service whose only instance has left has an empty result', 
   expect(await get('query/mailer/execute')).toMatchObject({ status: 200, body: { Nodes: [] } });
 });
 
+test('a query reveals no service in an environment that it does not name', async () => {
+  const { get, member } = await start();
+  const [interfaces, metadata] = [{ REST: 'http://10.0.0.2:80' }, { environment: 'staging-east' }];
+  await member.registry.register({ name: 'mailer', id: 'a', version: '1.0.0', interfaces, metadata });
+  await member.registry.deregister({ name: 'mailer', id: 'a' });
+  expect((await get('query/mailer/execute')).status).toBe(404);
+  expect(await get('query/staging-east.mailer/execute')).toMatchObject({ status: 200, body: { Nodes: [] } });
+});
+
 test.each(['status/leader', 'status/peers', 'operator/raft/configuration', 'operator/autopilot/health'])(
   '%s fails only for a datacenter that does not include this cluster',
   async (path) => {
