@@ -6,6 +6,9 @@ export const resendMs = 300_000;
 /** After an outage the members may have been restored from a backup, so each instance is sent again within this time. */
 export const resendAfterOutageMs = 30_000;
 
+/** By default, a member gives up a request after half of this time. A write that got no response has ended by then. */
+export const lateWriteMs = 10_000;
+
 export const firstRetryMs = 500;
 export const maxRetryMs = 30_000;
 
