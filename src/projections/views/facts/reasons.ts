@@ -37,16 +37,18 @@ function withoutSender(loss: Loss): Loss {
 export function* describingLosses(sources: Sources, current: Loss[], earlier: Loss[]): Sliced<FoundFact[]> {
   const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
   const rest: Loss[] = [];
-  let hasDrain = false;
+  let drains = 0;
   // Failures come before planned work, because they may not all get a sentence.
   const ordered = current.toSorted((one, other) => Number(isFailureKind(other.kind)) - Number(isFailureKind(one.kind)));
   for (const [at, loss] of [...ordered, ...earlier.toReversed()].entries()) {
     if (slice.isOver(longStep / 4)) yield;
     const key = reasonKeyOf(loss, sources);
-    // An operator must end a drain, so the first drain gets a sentence however many failures there are.
-    const hasRoom = groups.size < maxReasons + Number(loss.kind === 'drain' && !hasDrain);
-    if (!groups.has(key) && hasRoom) groups.set(key, { now: [], before: [] });
-    hasDrain ||= loss.kind === 'drain';
+    // An operator must end a drain, so the drains get their sentences however many failures there are.
+    const isDrain = loss.kind === 'drain';
+    if (!groups.has(key) && (isDrain ? drains : groups.size) < maxReasons) {
+      groups.set(key, { now: [], before: [] });
+      drains += Number(isDrain);
+    }
     if (at < current.length) (groups.get(key)?.now ?? rest).push(loss);
     else groups.get(key)?.before.push(loss);
   }
