@@ -59,8 +59,9 @@ export class MinimumKept {
   #hasHadPeer(place: Place): boolean {
     return this.#fleet.truth.placesOf(place.service.label).some((each) => {
       const diedMs = each.unbrokenSinceMs(deaths);
-      const isScaledIn =
-        diedMs > (this.#stoppedAtMs.get(each) ?? -1) && each.since(diedMs, deaths)[0]?.kind === 'stopped';
+      // A reboot also covers a place that somebody has stopped before, which does not make that stop a guarded one.
+      const isUnguarded = diedMs > (this.#stoppedAtMs.get(each) ?? -1) || each.has('unwanted');
+      const isScaledIn = isUnguarded && each.since(diedMs, deaths)[0]?.kind === 'stopped';
       return each !== place && each.firstAnswerMs < Infinity && !isScaledIn;
     });
   }
