@@ -15,6 +15,9 @@ const syncEveryMs = 1_000;
 /** A deleted pod is listed as terminating for this time, and for as long as its node is off and cannot confirm the end. */
 const terminationMs = 3_000;
 
+/** Kubernetes takes the pods of a node for not ready when it has missed that node's heartbeats for this time. */
+const nodeGraceMs = 8_000;
+
 interface Pod {
   readonly name: string;
   readonly address: string;
@@ -91,15 +94,16 @@ export class Kubernetes {
     return { service: serviceObject(name, given, { ports }, namespace), slices: [slice(name, endpoints, { ports })] };
   }
 
-  /** The deletion of a pod shows before its probe fails. The pods of a node that is cut off are not ready. */
+  /** The deletion of a pod shows before its probe fails. */
   #observe(pod: Pod): SliceEndpoint[] {
     const { name, address, place, deletedMs } = pod;
     const deletedForMs = this.#fleet.truth.nowMs - deletedMs;
     pod.hasEnded ||= deletedForMs > terminationMs && !place.has('power');
     if (pod.hasEnded) return [];
     const terminating = deletedForMs >= 0;
+    const cutForMs = this.#fleet.truth.nowMs - place.unbrokenSinceMs(['cut']);
     if (terminating) pod.isServing &&= deletedForMs <= syncEveryMs;
-    else pod.isServing = probeOnHost(place).result.status !== 'critical' && !place.has('cut');
+    else pod.isServing = probeOnHost(place).result.status !== 'critical' && cutForMs < nodeGraceMs;
     const conditions = { ready: pod.isServing && !terminating, serving: pod.isServing, terminating };
     return [{ addresses: [address], conditions, targetRef: { name } }];
   }

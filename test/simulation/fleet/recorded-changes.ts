@@ -81,7 +81,9 @@ function findMoves(truth: Truth, place: Place): TrueChange[] {
   const former = [...truth.addresses.values()].filter((each) => each.host === place.host && !lasts(each));
   const atMs = former.at(-1)?.untilMs;
   if (atMs === undefined || place.service.isBalanced || standingOf(truth, place) !== 'serves') return [];
-  return [{ what: 'moved', atMs }];
+  // A pod has an address of its own. It keeps that address unless the move has stopped it, so that a new pod replaces it.
+  const hasKeptPod = place.service.health === 'pods' && place.since(atMs, ['stopped']).length === 0;
+  return hasKeptPod ? [] : [{ what: 'moved', atMs }];
 }
 
 /** Only a host agent tells the registry of a boot, which it has done if a place of that agent serves again. */
