@@ -18,7 +18,8 @@ import { repeat } from './load.ts';
 import { buildPackage, commandOf, programOf } from './packages.ts';
 
 const newPeers = ['new-python', 'new-typescript'];
-const peers = [...newPeers, 'old-python', 'old-typescript'];
+const oldPeers = ['old-python', 'old-typescript'];
+const peers = [...newPeers, ...oldPeers];
 
 const failures: Readonly<Record<string, RequestListener>> = {
   unavailable: (_, response) => response.writeHead(503).end(),
@@ -80,10 +81,12 @@ testEachEntry('services at %s call each other, and all members get their reports
     for (const name of ['unavailable', 'resetting']) expect(await allCall(name)).toEqual(peers.map(() => 'fine'));
     await allCall('broken');
   });
+  // The latest release refuses the reports of new clients, so the changelog upgrades members and gateways first.
+  const callers = entry === 'a new member' ? peers : oldPeers;
   const expectAlarm = (at: ManifestClient, name: string) =>
     expect
       .poll(async () => (await at.why(name)).verdict, { timeout: 90_000, interval: 500 })
-      .toMatchObject({ state: 'failing_calls', failing_calls: { instances: ['failing'], callers: peers } });
+      .toMatchObject({ state: 'failing_calls', failing_calls: { instances: ['failing'], callers } });
   for (const member of cluster.urls.map(connect))
     for (const name of Object.keys(failures)) await expectAlarm(member, name);
 

@@ -44,6 +44,13 @@ const removedLines = removedExports.flatMap((name) =>
   ['declares', 'has'].map((verb) => `client/grpc/index ${verb} ${name}`),
 );
 
+/** The changelog announces these new defaults. The first one now depends on the member's address. */
+const changedDefaults: Readonly<Record<string, string>> = {
+  '--secure MANIFEST_SECURE default `false`': '--secure MANIFEST_SECURE default ',
+  '--mass-silence-grace MANIFEST_MASS_SILENCE_GRACE default `0`':
+    '--mass-silence-grace MANIFEST_MASS_SILENCE_GRACE default `600`',
+};
+
 /** The paths of the removed fields, as a union of types. */
 const removedFields = [
   ').hold',
@@ -61,7 +68,7 @@ describe('the latest release', () => {
     const current = new Set([...(await linesOf(projectDirectory)), ...removedLines]);
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
-    expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
+    expect([...old].filter((line) => !isDemand(line) && !current.has(changedDefaults[line] ?? line))).toEqual([]);
     // A call or a command that existed must not need more than it did.
     const ownerOf = (line: string) => line.replace(/^required |(\(| argument | --).*/g, '');
     expect([...current].filter((line) => isDemand(line) && !old.has(line) && old.has(ownerOf(line)))).toEqual([]);
