@@ -28,6 +28,7 @@ export interface ImportOutcome {
   readonly probed: readonly string[];
   /** The ids of the other checks, whose status was copied into one TTL check. */
   readonly status_only: readonly string[];
+  /** A copied instance has one warning for each check in `status_only`. */
   readonly warnings: readonly string[];
 }
 
@@ -44,6 +45,10 @@ export interface CopySettings {
 
 export const movedWarning = 'It is registered in Manifest.';
 export const deregisteredWarning = 'It was deregistered in Manifest.';
+
+export function unprobedWarning(checks: string, reason: string): string {
+  return `Only the status of ${checks} is copied. ${reason}`;
+}
 
 /** One instance on its way. The registry can refuse its probes one by one, and their status is then copied instead. */
 interface Attempt {
@@ -146,7 +151,7 @@ function planOf({ entry, refused }: Attempt, validSeconds: number): { copy: Inst
   const unprobed = checks.filter(({ CheckID }) => !probes.some((probe) => probe.CheckID === CheckID));
   const standIn = standInFor(unprobed, validSeconds);
   const warningOf = (check: ShownCheck) =>
-    `Only the status of ${check.CheckID} is copied. ${refused.get(check.CheckID) ?? whyUnprobed(check)}`;
+    unprobedWarning(check.CheckID, refused.get(check.CheckID) ?? whyUnprobed(check));
   return {
     copy: {
       node: { name: Node.Node, address: Node.Address },

@@ -51,6 +51,9 @@ export interface CopiedCheck {
 
 const defaultInterval = '10s';
 
+/** The notes of the check from `standInFor` begin with this text, by which an import recognises a copy without a mark. */
+export const standInNotes = 'The status that Consul had at the last import';
+
 /**
  * These patterns find the target of a probe at the start of its output. They skip probes that cannot be repeated: a method other
  * than GET and HEAD would need its body, and Go has replaced the password of a URL with stars.
@@ -94,7 +97,7 @@ export function standInFor(checks: readonly ShownCheck[], validSeconds: number):
   if (!own) return null;
   const areAll = (...statuses: string[]) => checks.every(({ Status }) => statuses.includes(Status));
   const Status = areAll('passing') ? 'passing' : areAll('passing', 'warning') ? 'warning' : 'critical';
-  const Notes = `The status that Consul had at the last import, for ${checks.map(({ CheckID }) => CheckID).join(', ')}.`;
+  const Notes = `${standInNotes}, for ${checks.map(({ CheckID }) => CheckID).join(', ')}.`;
   return { CheckID: own.CheckID, Name: own.Name, Notes, Status, TTL: `${validSeconds}s` };
 }
 

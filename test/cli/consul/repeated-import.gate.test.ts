@@ -121,6 +121,21 @@ describe('a repeated import of instances', () => {
     expect([await ports('?passing'), await read('health/checks/web')]).toEqual([[81], []]);
   });
 
+  test('takes over a stored copy that has a copied status and no mark', async () => {
+    const { consul, importAll, ports, asProgram } = await world();
+    const Notes = 'The status that Consul had at the last import, for ttl-web.';
+    const Checks = [{ CheckID: 'ttl-web', Notes, Status: 'passing', TTL: '3600s' }];
+    await asProgram('service/register', { Name: 'web', Address: '192.0.2.1', Port: 80, Checks });
+    for (const [status, passing] of [
+      ['critical', []],
+      ['passing', [81]],
+    ] as const) {
+      consul.instances = [{ name: 'web', port: 81, status }];
+      await importAll();
+      expect(await ports('?passing')).toEqual(passing);
+    }
+  });
+
   test('keeps a maintenance, a drain and an update that a copy got in Manifest', async () => {
     const { consul, importAll, ports, asProgram, read, send } = await world();
     consul.instances = [{ name: 'web' }];
@@ -207,6 +222,23 @@ describe('a repeated import of instances', () => {
     await importAll();
     expect((await ports()).sort()).toEqual([81, 82]);
   });
+});
+
+test('an import prints one warning for each reason, however many instances it concerns', async () => {
+  const { consul, importAll } = await world();
+  const names = [...'abcdefgh'];
+  consul.instances = names.flatMap((name) => [
+    { name, status: 'passing' },
+    { name, node: 'n2', address: '192.0.2.2', isNodeDown: true },
+  ]);
+  const { out, err } = await importAll('-o', 'json');
+  expect(err.split('\n').filter((line) => line.includes(' on 192.0.2.'))).toEqual([
+    expect.stringMatching(/^warning: a on 192.0.2.2, .* and 3 more: The check serfHealth of its node fails/),
+    expect.stringMatching(
+      /^warning: Only the status of ttl-a of a on 192.0.2.1, .* and 3 more is copied. The service sends/,
+    ),
+  ]);
+  expect(JSON.parse(out).at(-2).warnings).toEqual([expect.stringContaining('Only the status of ttl-h is copied.')]);
 });
 
 test('an import warns if Consul hides services', async () => {

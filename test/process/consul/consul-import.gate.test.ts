@@ -135,7 +135,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
       { id: 'worker', node: '10.0.0.7', status_only: [] },
       { id: 'worker', node: '127.0.0.1', status_only: ['service:worker'] },
     ]);
-    expect(err).toMatch(/db on 127.0.0.1: Only the status of refused .* port of a member/);
+    expect(err).toMatch(/Only the status of refused of db on 127.0.0.1 .* port of a member/);
     expect(err).toMatch(/Only the status of service:worker .* updates to Consul/);
     expect(err).toMatch(/critical after 1h.*\n.*headers/);
     expect(await statuses()).toEqual({

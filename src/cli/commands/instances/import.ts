@@ -1,7 +1,6 @@
 import { Argument } from 'commander';
 import { z } from 'zod';
 import { batchesOf } from '../../../shared/base/batches.ts';
-import { groupBy } from '../../../shared/base/groups.ts';
 import { batchLimits } from '../../../shared/consul/apply-batches.ts';
 import type { HealthEntry } from '../../../shared/consul/imported.ts';
 import { serversService } from '../../../shared/consul/members-alias.ts';
@@ -12,14 +11,13 @@ import { consulApiOfMembers, consulAt, consulVariablesHelp } from '../../consul/
 import {
   type CopySettings,
   copyInstances,
-  deregisteredWarning,
   type ImportOutcome,
-  movedWarning,
   notCopied,
   whyNeverCopied,
 } from '../../consul/copy-instances.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { followedAmong } from '../../consul/followed.ts';
+import { warningsAbout } from '../../consul/import-warnings.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
 import { emptyVariableWarning, metaInEnvironmentOfCommand } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
@@ -116,7 +114,11 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   }
   const warnings = [
     ...(isFiltered ? [hiddenServicesWarning] : []),
-    ...warningsAbout(copies, planned, flags),
+    ...warningsAbout(
+      copies,
+      planned.map(({ source }) => source),
+      flags,
+    ),
     ...new Set(planned.flatMap(({ entry }) => emptyVariableWarning(environmentIn(metaOf(entry))) ?? [])),
     ...(keys?.warnings ?? []),
     ...(await leftoversIn(consul, entries)),
@@ -198,36 +200,3 @@ const columns = ({ dryRun }: ImportFlags): readonly Column<ImportOutcome>[] => [
   { title: 'STATUS ONLY', value: ({ status_only }) => String(status_only.length) },
   { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
 ];
-
-/** The instances of a source share one warning, and so do those that are newer in Manifest, because a move skips them on purpose. */
-function* warningsAbout(
-  outcomes: readonly ImportOutcome[],
-  planned: readonly Planned[],
-  { validFor, dryRun }: ImportFlags,
-): Generator<string> {
-  if (outcomes.length === 0)
-    yield 'Consul shows no services. It hides the services that CONSUL_HTTP_TOKEN must not read.';
-  for (const [source, skipped] of groupBy(planned, ({ source }) => source)) {
-    if (source === undefined) continue;
-    const ids = skipped.map(({ entry }) => entry.Service.ID);
-    yield `The import skips the instances that the source ${source} already has ${namesText(ids)}.`;
-  }
-  const newer = [movedWarning, deregisteredWarning];
-  const [moved = [], deregistered = []] = newer.map((warning) =>
-    outcomes.filter(({ warnings }) => warnings.includes(warning)).map(({ id }) => id),
-  );
-  if (moved.length > 0) yield `The import skips the instances that are registered in Manifest ${namesText(moved)}.`;
-  if (deregistered.length > 0) {
-    yield `The import skips the instances that were deregistered in Manifest ${namesText(deregistered)}. To copy them again, add --overwrite. With --no-keys, that option changes no key.`;
-  }
-  const copies = outcomes.filter(
-    ({ warnings }, at) => !planned[at]?.source && !newer.some((each) => warnings.includes(each)),
-  );
-  for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);
-  if (copies.some(({ status_only }) => status_only.length > 0)) {
-    yield `A copied status becomes critical after ${validFor}, unless you repeat the import.`;
-  }
-  if (!copies.some(({ probed }) => probed.length > 0)) return;
-  yield "Consul does not show the headers, TLS options, thresholds and removal times of an agent's checks, so they are not copied. If Consul shows no interval, the copy has 10 s.";
-  if (dryRun) yield 'A dry run does not find out whether members may probe the targets: see docs/checks.md#targets.';
-}

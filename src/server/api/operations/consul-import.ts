@@ -14,13 +14,20 @@ import {
   type ImportResult,
   type InstanceCopy,
 } from '../../../shared/consul/import-requests.ts';
+import { standInNotes } from '../../../shared/consul/imported.ts';
 import { scopeOfService } from '../../../shared/consul/members-alias.ts';
 import { refusalOutsideNode } from '../../../shared/model/access/node-errors.ts';
 import { asOutput } from '../../../shared/model/checks/probe-results.ts';
 import type { ListingView } from '../../../shared/model/consul/compat-service.ts';
 import { shownService } from '../../../shared/model/consul/shown-service.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
-import { importMarkOf, isCopyOfNode, nodeOf, withImportMark } from '../../../shared/replicated/consul/compat.ts';
+import {
+  type ConsulService,
+  importMarkOf,
+  isCopyOfNode,
+  nodeOf,
+  withImportMark,
+} from '../../../shared/replicated/consul/compat.ts';
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
@@ -43,7 +50,7 @@ const originalsView: ListingView<readonly Instance[]> = {
   key: 'instances that are no copies',
   *make(instances) {
     if (slice.isOver(longStep)) yield;
-    return instances.filter(({ registration: { source, compat } }) => !source && !importMarkOf(compat?.consul));
+    return instances.filter(({ registration: { source, compat } }) => !source && !isCopy(compat?.consul));
   },
   // The cache can keep instances alive that the registry has replaced.
   bytesOf: ({ length }) => 8 + 2_000 * length,
@@ -98,7 +105,7 @@ export class ConsulImport {
     const wanted = parseService(copy.service, agentAt(node.address, this.#compat), node.address);
     const agent = new ConsulAgent(this.#services, this.#compat.service, wanted.agent, this.#options, this.#caller);
     const listed = await agent.find(wanted.id);
-    if (listed && !importMarkOf(listed.registration.compat?.consul)) return 'moved';
+    if (listed && !isCopy(listed.registration.compat?.consul)) return 'moved';
     const hasMoved = (await this.#originalsOf(wanted.name)).some((each) => isSameProcess(each, wanted, node));
     const wasCopied = await this.#imported.has(copy, wanted.id);
     if (wasCopied && !listed && !hasMoved && !overwrite) return 'deregistered';
@@ -169,6 +176,12 @@ export class ConsulImport {
   }
 }
 
+/** A stored copy can lack the mark. If it has a copied status, it would become critical unless the import takes it over. */
+function isCopy(service: Pick<ConsulService, 'others' | 'checks'> | undefined): boolean {
+  if (!service) return false;
+  return importMarkOf(service) !== undefined || service.checks.some(({ notes }) => notes.startsWith(standInNotes));
+}
+
 function isAboutInstance(error: RegistryError): boolean {
   const { http } = statusOf(error);
   return http < 500 && http !== 401 && http !== 429;
@@ -206,9 +219,9 @@ function copyOver(
   maintenance: string | undefined,
 ): ConsulDefinition | null {
   // A program has registered the instance since the import has read it.
-  if (before && !importMarkOf(before)) return null;
-  const claimed = importMarkOf(before)?.checks ?? [];
+  if (before && !isCopy(before)) return null;
   const listed = before?.checks ?? [];
+  const claimed = importMarkOf(before)?.checks ?? listed.map(({ check }) => check.id);
   const foreign = listed.filter(({ check }) => !claimed.includes(check.id));
   // An instance can have only one TTL check.
   const own = wanted.checks.filter(({ check: { id, type } }) =>
