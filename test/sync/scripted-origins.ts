@@ -53,7 +53,12 @@ class ScriptedConsul extends ConsulApi implements ScriptedSystem {
   }
 
   origin(): Origin {
-    return new ConsulFollower(this, { source: 'a', allowEmpty: false, readCopies: async () => [] });
+    return new ConsulFollower(this, {
+      source: 'a',
+      allowEmpty: false,
+      readCopies: async () => [],
+      readSpellings: async () => [],
+    });
   }
 
   put(id: string, isUp: boolean, name = 'web'): void {

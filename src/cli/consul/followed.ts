@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { groupBy } from '../../shared/base/groups.ts';
 import { inParallel } from '../../shared/base/in-parallel.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
-import { nativeName } from '../../shared/model/consul/native-names.ts';
+import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
 import { type ConsulApi, readBody } from '../../sync/consul/consul-api.ts';
 import { parallelReads } from '../../sync/consul/consul-reads.ts';
 import { syncedId } from '../../sync/consul/synced-instance.ts';
@@ -19,11 +19,13 @@ export async function followedAmong(
   const read = async <T>(path: string, schema: z.ZodType<T>) =>
     readBody(await manifest.attempt({ method: 'GET', path }), schema);
   const sources = (await read('/v1/sources', sourceList))?.sources.filter(({ kind }) => kind === 'consul') ?? [];
-  const byName = groupBy(sources.length > 0 ? entries : [], ({ Service }) => nativeName(Service.Service));
+  const byName = groupBy(sources.length > 0 ? entries : [], ({ Service }) => Service.Service);
   await inParallel([...byName], parallelReads, async ([name, ofService]) => {
     // A lookup by the source also finds the instances in further environments.
-    const path = `/v1/services/${name}/instances`;
-    const lists = await Promise.all(sources.map((each) => read(`${path}?source=${each.name}`, instanceList)));
+    const paths = nativeNamesOf(name).flatMap((listed) =>
+      sources.map((source) => `/v1/services/${listed}/instances?source=${source.name}`),
+    );
+    const lists = await Promise.all(paths.map((path) => read(path, instanceList)));
     const ids = new Set(lists.flatMap((instances) => instances?.map(({ id }) => id) ?? []));
     for (const entry of ofService) {
       const source = sources.find((each) => ids.has(syncedId(entry, each.name)));

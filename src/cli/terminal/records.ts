@@ -1,5 +1,6 @@
 import { groupBy } from '../../shared/base/groups.ts';
 import { hasOwnHeartbeats, isNotChecked, noneDeclared, notChecked } from '../../shared/model/checks/not-checked.ts';
+import { distinctName } from '../../shared/model/consul/native-names.ts';
 import { localDatacenter } from '../../shared/replicated/datacenters.ts';
 import { minUpOf } from '../../shared/replicated/drains/min-up.ts';
 import { isFurther } from '../../shared/replicated/environment-names.ts';
@@ -52,6 +53,13 @@ const columns: readonly Column<InstanceRecord>[] = [
   { title: 'INTERFACES', value: ({ interfaces }) => interfacesIn(interfaces) },
   { title: 'TAGS', value: ({ metadata }) => listed(metadata?.tags) },
 ];
+
+/** Returns the name in Consul's API if it has letters outside ASCII, of which the native name keeps nothing. */
+export function lostNameOf({ consul_name = '' }: Pick<InstanceRecord, 'consul_name'>): string {
+  return distinctName(consul_name) ? consul_name : '';
+}
+
+export const lostNameTitle = 'CONSUL NAME';
 
 const environmentColumn: Column<InstanceRecord> = {
   title: 'ENVIRONMENT',
@@ -132,6 +140,7 @@ function needsEnvironmentColumn(records: readonly InstanceRecord[]): boolean {
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
     ...(isWide ? wideColumns : columns),
+    ...(records.some(lostNameOf) ? [{ title: lostNameTitle, value: lostNameOf }] : []),
     ...(!isWide && needsEnvironmentColumn(records) ? [environmentColumn] : []),
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
     ...(records.some(({ datacenter }) => datacenter) ? [datacenterColumn] : []),

@@ -6,6 +6,7 @@ import { type Facilities, sleep, systemFacilities } from '../../client/calls/fac
 import { responseOf } from '../../client/rest/node-client.ts';
 import type { OutgoingRequest } from '../../client/rest/requests.ts';
 import { backoffMs, jittered } from '../../shared/base/backoff.ts';
+import { proxyFor } from '../../shared/base/https-proxy.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { datesAdvice, trusting } from '../../shared/base/trust.ts';
 import { agentFor } from '../http-agents.ts';
@@ -64,9 +65,7 @@ export class ConsulClient extends ConsulApi {
       return { status, text: await text(response), headers };
     } catch (error) {
       const hasTimedOut = ending.signal.aborted && !signal?.aborted;
-      throw hasTimedOut
-        ? new OriginError(`${this.url} did not respond within ${timeoutMs} ms.`, 'unavailable')
-        : this.#failure(error);
+      throw hasTimedOut ? this.#silence(timeoutMs) : this.#failure(error);
     } finally {
       ending.release();
     }
@@ -86,6 +85,15 @@ export class ConsulClient extends ConsulApi {
       const sent = (/^https:/i.test(url) ? https : http).request(url, options, resolve);
       sent.on('error', reject).end(body === undefined ? undefined : JSON.stringify(body));
     });
+  }
+
+  /** A proxy that cannot reach an internal address often keeps trying for longer than a request waits. */
+  #silence(timeoutMs: number): OriginError {
+    const isProxied = proxyFor(new URL(this.url), process.env) !== null;
+    const hint = isProxied
+      ? 'the proxy in HTTPS_PROXY may not reach Consul; to connect directly, add the host to NO_PROXY'
+      : null;
+    return new OriginError(`${this.url} did not respond within ${timeoutMs} ms.`, 'unavailable', hint);
   }
 
   #failure(error: unknown): OriginError {

@@ -13,6 +13,7 @@ import { type Changes, ConsulChanges, maxPauseMs } from './consul-changes.ts';
 import { ConsulReads, parallelReads } from './consul-reads.ts';
 import { type KnownService, noInstances, readService } from './known-services.ts';
 import { syncedInstance } from './synced-instance.ts';
+import { type ReadSpellings, SyncedNames } from './synced-names.ts';
 
 export interface FollowerSettings {
   readonly source: string;
@@ -22,6 +23,7 @@ export interface FollowerSettings {
   readonly allowEmpty: boolean;
   /** Reads the instances that an earlier sync has left in the source, in the form that they had in Consul. */
   readCopies(): Promise<readonly HealthEntry[]>;
+  readonly readSpellings: ReadSpellings;
 }
 
 /** The instances of each service, by its name in Consul. */
@@ -42,6 +44,7 @@ export class ConsulFollower implements Origin {
   readonly source = { kind: 'consul', origin: (): string => `datacenter ${this.#datacenter}` };
   readonly #api: ConsulApi;
   readonly #settings: FollowerSettings;
+  readonly #names: SyncedNames;
   #datacenter: string | undefined;
   #catalog: Catalog | null = null;
   #readAllAtMs = 0;
@@ -49,6 +52,7 @@ export class ConsulFollower implements Origin {
   constructor(api: ConsulApi, settings: FollowerSettings) {
     this.#api = api;
     this.#settings = settings;
+    this.#names = new SyncedNames(settings.readSpellings);
   }
 
   problemOf({ message, hint }: OriginError): SyncProblem {
@@ -103,6 +107,7 @@ export class ConsulFollower implements Origin {
     const names =
       this.#settings.services ??
       [...shown, ...unlisted.map(([name]) => name)].filter((name) => name !== serversService);
+    await this.#names.choose(names);
     const outdated = names.filter((name) => isOutdated(name, before.get(name), listed.has(name), changes));
     const wanted = outdated.filter(isReadable);
     const count = isFirst ? progressLog(wanted.length, context) : undefined;
@@ -170,10 +175,11 @@ export class ConsulFollower implements Origin {
     }
     const instances: SourceInstance[] = [];
     const reasons: string[] = [];
+    const name = this.#names.of(service);
     for (const [at, entry] of [...known.shown, ...known.hidden].entries()) {
       const result = syncedInstance(entry, this.#settings.source);
       if ('skipped' in result) reasons.push(result.skipped);
-      else instances.push(at < known.shown.length ? result : unobserved(result));
+      else instances.push({ ...(at < known.shown.length ? result : unobserved(result)), name });
     }
     const problems = reasons.map((reason) => warning(`an instance is not copied. ${reason}`));
     if (known.hidden.length > 0) {

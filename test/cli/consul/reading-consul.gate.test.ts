@@ -76,6 +76,37 @@ describe('sync consul with a token that does not see everything', () => {
   });
 });
 
+describe('services of Consul whose names have no Latin letters', () => {
+  const [orders, stock] = [{ name: '注文' }, { name: '在庫', port: 81, status: 'critical' }];
+  const hashed = (rest: string) => expect.stringMatching(`^---[0-9a-f]{12} ${rest}$`);
+
+  test('stay apart in a sync, keep their names through its restart, and are not imported beside it', async () => {
+    const consul = await ScriptedConsul.start();
+    consul.instances = [orders];
+    const { startSync, until, registry } = await world(consul);
+    const stop = startSync();
+    await until().toEqual(['-- 80 up']);
+    consul.instances = [orders, stock];
+    await until().toEqual(['-- 80 up', hashed('81 unhealthy')]);
+    const imported = await run(['import', 'consul', consul.url, '--url', registry.url, '--timeout', '30s']);
+    expect(imported.err).toContain('the source old already has (2)');
+    await stop();
+    consul.instances = [orders, { ...stock, port: 82 }];
+    consul.hidden.add(orders.name);
+    startSync();
+    await until().toEqual(['-- 80 unknown', hashed('82 unhealthy')]);
+  });
+
+  test.each(['list', 'services'])('have their names in the table of "%s"', async (command) => {
+    const consul = await ScriptedConsul.start();
+    consul.instances = [orders, { name: stock.name }, { name: 'pay_api', port: 82 }];
+    const flags = ['--url', (await world(consul)).registry.url, '--timeout', '30s'];
+    await run(['import', 'consul', consul.url, ...flags]);
+    const { out } = await run([command, ...flags]);
+    expect(out.match(/CONSUL NAME|注文|在庫|pay_api/g)?.sort()).toEqual(['CONSUL NAME', '在庫', '注文']);
+  });
+});
+
 test('the sync and the import repeat only the refused read after a 429, and wait less than a minute', async () => {
   const consul = await ScriptedConsul.start();
   consul.instances = [{ name: 'a' }, { name: 'b' }];
@@ -116,9 +147,9 @@ describe('over TLS', () => {
     );
     consul.instances = [{ name: 'web' }];
     const { registry } = await world(consul);
-    const dryRun = (variables: Readonly<Record<string, string>>, url = consul.url) => {
+    const dryRun = (variables: Readonly<Record<string, string>>, url = consul.url, ...flags: string[]) => {
       for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
-      return run(['import', 'consul', url, '--url', registry.url, '--dry-run']);
+      return run(['import', 'consul', url, '--url', registry.url, '--dry-run', ...flags]);
     };
     return { consul, dryRun };
   }
@@ -127,6 +158,7 @@ describe('over TLS', () => {
   async function proxyTo(origin: string) {
     const proxy = createServer().on('connect', ({ headers, url }, socket) => {
       const isRight = headers['proxy-authorization'] === `Basic ${btoa('user:p@ss')}` && url === 'origin.test:443';
+      if (url === 'silent.test:443') return socket.on('error', () => {}).resume();
       if (!isRight) return socket.end('HTTP/1.1 407 No\r\n\r\n');
       const onward = connect(Number(new URL(origin).port), '127.0.0.1');
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
@@ -180,6 +212,12 @@ describe('over TLS', () => {
     });
     expect((await dryRun(through('p%40ss'), url)).err).toContain('set CONSUL_CACERT');
     expect((await dryRun(through('hidden'), url)).err).toMatch(/^(?!.*hidden).*HTTPS_PROXY.*407.*NO_PROXY/s);
+  });
+
+  test('names NO_PROXY if the proxy does not respond', async () => {
+    const { consul, dryRun } = await securedConsul();
+    const { err } = await dryRun((await proxyTo(consul.url))('p%40ss'), 'https://silent.test', '--timeout', '100ms');
+    expect(err).toMatch(/did not respond.*NO_PROXY/s);
   });
 
   test('reads Kubernetes through HTTPS_PROXY', async () => {

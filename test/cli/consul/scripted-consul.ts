@@ -65,7 +65,7 @@ export class ScriptedConsul {
     const sent = await text(request);
     if (this.intercept(url, response)) return;
     if (url.searchParams.has('index')) await new Promise((resolve) => setTimeout(resolve, 20));
-    const [, area = '', name = ''] = /^\/v1\/([^/]+(?:\/[^/]*)?)\/?(.*)/.exec(url.pathname) ?? [];
+    const [, area = '', name = ''] = /^\/v1\/([^/]+(?:\/[^/]*)?)\/?(.*)/.exec(decodeURI(url.pathname)) ?? [];
     const visible = (isMeant: (each: ListedInstance) => boolean) => {
       const all = this.instances.filter(isMeant);
       const shown = all.filter(({ name, node = 'n1' }) => !this.hidden.has(name) && !this.hidden.has(node));

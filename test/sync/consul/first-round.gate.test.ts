@@ -20,7 +20,7 @@ class SlowConsul extends ConsulApi {
 test('the first round reads eight services at a time, and logs its progress after a second', async () => {
   vi.useFakeTimers();
   const log = { info: vi.fn(), warn: vi.fn() };
-  const settings = { source: 'a', allowEmpty: true, readCopies: async () => [] };
+  const settings = { source: 'a', allowEmpty: true, readCopies: async () => [], readSpellings: async () => [] };
   const origin = new ConsulFollower(new SlowConsul(['http://consul.test'], {}, ''), settings);
   const runner = new SyncRunner(localRegistry().local, origin, { name: 'a' }, log);
   onTestFinished(() => runner.stop().finally(() => void vi.useRealTimers()));

@@ -1,5 +1,6 @@
 import { fetchPages } from '../../../client/calls/pages.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { inParallel } from '../../../shared/base/in-parallel.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
@@ -7,6 +8,7 @@ import { countText, servingOf, verdictsOf } from '../../../shared/model/verdict.
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
+import { inAllEnvironments } from '../../options/command-client.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { once } from '../../options/flag-values.ts';
@@ -14,12 +16,15 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import type { CommandWithHelp } from '../../terminal/help.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
+import { lostNameOf, lostNameTitle } from '../../terminal/records.ts';
 import { colourOfState, stateText } from '../../terminal/verdicts.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
 
 /** Each kind of closing note names at most this many services. */
 const maxNamed = 10;
+
+const readsAtOnce = 8;
 
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
@@ -70,13 +75,31 @@ async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
     found.push(...value.services);
     copyAge = copy_age;
   }
-  io.write((await renderData(found, flags.output)) ?? renderServices(found, flags.output === 'name', io.colour));
+  const lostNames =
+    flags.output === 'table' ? await lostNamesOf(found, client, { environment, datacenter }) : undefined;
+  io.write(
+    (await renderData(found, flags.output)) ?? renderServices(found, flags.output === 'name', io.colour, lostNames),
+  );
   noteCopyAge(io, copyAge);
   if (found.length === 0) hint(io, 'No matching services.\n');
   // The overview covers only the local region.
   if (flags.output !== 'table' || datacenter !== undefined) return;
   const notes = [...(await notesOnAbsent(client, { name, services: names, environment })), ...notesOnCounts(found)];
   for (const note of notes) io.writeError(`note: ${printable(note)}\n`);
+}
+
+/** Reads Consul's names for the services whose names have a run of hyphens, as a word outside ASCII leaves it. */
+async function lostNamesOf(
+  found: readonly ServiceSummary[],
+  client: ManifestClient,
+  filter: InstanceFilter,
+): Promise<ReadonlyMap<string, string>> {
+  const unreadable = found.filter(({ name }) => /^-|--|-$/.test(name));
+  const entries = await inParallel(unreadable, readsAtOnce, async ({ name }) => {
+    const { value } = await client.calls.list(inAllEnvironments({ ...filter, services: [name], limit: 1 }));
+    return [name, value.instances.map(lostNameOf).join()] as const;
+  });
+  return new Map(entries.filter(([, lost]) => lost !== ''));
 }
 
 function notesOnCounts(found: readonly ServiceSummary[]): readonly string[] {
@@ -111,9 +134,15 @@ function absentText(absent: readonly string[]): string {
   return `${named} no instance${more}; run "chora-manifest status" for details`;
 }
 
-export function renderServices(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {
+export function renderServices(
+  found: readonly ServiceSummary[],
+  onlyNames: boolean,
+  colour: boolean,
+  lostNames?: ReadonlyMap<string, string>,
+): string {
   if (found.length === 0) return '';
-  const shown = found.some(({ verdict }) => verdict?.min_up) ? columns.toSpliced(3, 0, minimumColumn) : columns;
+  const shown = found.some(({ verdict }) => verdict?.min_up) ? columns.toSpliced(3, 0, minimumColumn) : [...columns];
+  if (lostNames?.size) shown.push({ title: lostNameTitle, value: ({ name }) => lostNames.get(name) ?? '' });
   return onlyNames
     ? found.map(({ name }) => `${printable(name)}\n`).join('')
     : `${renderTable(shown, found, colour)}\n`;

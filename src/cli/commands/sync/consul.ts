@@ -2,7 +2,7 @@ import { serversService } from '../../../shared/consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
 import { consulAt, consulVariablesHelp } from '../../consul/connect.ts';
-import { copiesInSource } from '../../consul/source-copies.ts';
+import { copiesInSource, spellingsUnder } from '../../consul/source-copies.ts';
 import { collect, parseDurationMs, withoutCommas } from '../../options/flag-values.ts';
 import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -34,11 +34,13 @@ ${consulVariablesHelp}
 `)
     .action((address: string, flags: ConsulFlags) => {
       const api = consulAt(address, parseDurationMs(flags.timeout, '--timeout'), 'ADDRESS');
+      const connection = { ...flags, output: 'json' } as const;
       const settings = {
         source: flags.source,
         services: parseServices(flags),
         allowEmpty: flags.allowEmpty === true,
-        readCopies: () => copiesInSource(flags.source, { ...flags, output: 'json' }),
+        readCopies: () => copiesInSource(flags.source, connection),
+        readSpellings: (name: string) => spellingsUnder(name, connection),
       };
       return runSync(flags, io, 'consul', () => new ConsulFollower(api, settings));
     });
