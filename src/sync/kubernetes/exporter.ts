@@ -149,7 +149,11 @@ export class Exporter {
       .get(name)
       .filter(({ metadata }) => !unread.has(metadata.namespace))
       .map((service) => ({ service, slices: this.#slices.get(keyOf(service)) }));
-    const versions = this.#versions.get(name) ?? new PodVersions(this.#earlier.get(name));
+    const logKept = (kept: string, label: string) =>
+      this.#options.log.info(
+        `the running pods of ${name} keep the version ${kept}, and only new pods get ${label}; if the running pods have that version already, restart them`,
+      );
+    const versions = this.#versions.get(name) ?? new PodVersions(this.#earlier.get(name), logKept);
     const { instances, skipped, problems } = exportedInstances(this.#options.source, name, exported, versions);
     // If an id occurs twice, the later instance replaces the earlier one.
     const all = [...this.#lost.unread(this.#earlier.get(name) ?? []), ...instances];

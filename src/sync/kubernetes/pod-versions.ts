@@ -26,9 +26,15 @@ interface Remembered extends Omit<ExportedPod, 'id'> {
  */
 export class PodVersions {
   readonly #pods = new Map<string, Remembered>();
+  readonly #onKept: (kept: string, label: string) => void;
+  readonly #notedLabels = new Set<string>();
 
-  /** @param earlier the instances of an earlier sync. They show no uid, so only a new address reveals a successor */
-  constructor(earlier: readonly InstanceRecord[] = []) {
+  /**
+   * @param earlier the instances of an earlier sync. They show no uid, so only a new address reveals a successor
+   * @param onKept is called once for each label that a pod does not take
+   */
+  constructor(earlier: readonly InstanceRecord[] = [], onKept: (kept: string, label: string) => void = () => {}) {
+    this.#onKept = onKept;
     for (const { id, version, interfaces } of earlier)
       this.#pods.set(id, { version, host: endpointsOf(interfaces)[0]?.host ?? '' });
   }
@@ -39,6 +45,10 @@ export class PodVersions {
     const isSame = known?.uid !== undefined ? known.uid === uid : known?.host === host;
     const version = known && isSame && known.version !== noVersion ? known.version : ofService;
     this.#pods.set(id, { host, uid, version });
+    if (version !== ofService && !this.#notedLabels.has(ofService)) {
+      this.#notedLabels.add(ofService);
+      this.#onKept(version, ofService);
+    }
     return version;
   }
 

@@ -10,7 +10,7 @@ import { contextFor } from './context.ts';
 import { http, pod, record, service, slice } from './objects.ts';
 
 /** Starts an exporter. The result changes the Service and its pods, and waits for the versions that it expects. */
-function exporting(earlier: readonly InstanceRecord[] = []) {
+function exporting(earlier: readonly InstanceRecord[] = [], info = vi.fn()) {
   const stopping = new AbortController();
   onTestFinished(() => stopping.abort());
   let objects = { services: [] as object[], endpointslices: [] as object[] };
@@ -28,7 +28,7 @@ function exporting(earlier: readonly InstanceRecord[] = []) {
   };
   const setGroup = (name: string, all: Iterable<SourceInstance>) => (name === 'web' ? set(all) : undefined);
   const holder = { set, setGroup, setSkipped: vi.fn(), originResponds: vi.fn() };
-  const context = contextFor(holder, { info: vi.fn(), warn: vi.fn() }, stopping.signal);
+  const context = contextFor(holder, { info, warn: vi.fn() }, stopping.signal);
   const options = {
     ...context,
     source: 'k1',
@@ -63,6 +63,16 @@ test('the old pods of a rollout keep their version', async () => {
   const change = exporting();
   await change('1.0.0', [first], ['1.0.0']);
   await change('2.0.0', [first, second], ['1.0.0', '2.0.0']);
+});
+
+test('the log says once why the pods do not take a new label', async () => {
+  const info = vi.fn();
+  const change = exporting([], info);
+  await change('1.0.0', [first, second], ['1.0.0', '1.0.0']);
+  await change('2.0.0', [first, second, pod('web-3', '192.0.2.3')], ['1.0.0', '1.0.0', '2.0.0']);
+  expect(info.mock.calls.flat().filter((line) => /pods/.test(line))).toEqual([
+    expect.stringMatching(/pods of web keep the version 1\.0\.0.* 2\.0\.0.*restart them/),
+  ]);
 });
 
 test('a new sync keeps the version of each pod that still has its address', async () => {
