@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { BackupOrigin } from '../../member/backup/backup.ts';
 import { areDifferent, type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
 import { earlierReleaseNote, isInherited, type NamedOptions } from '../../server/config/inheritance.ts';
+import { recordedAnonymous } from '../../server/security/open-access.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { certificateNote } from './invited-member.ts';
 
@@ -23,12 +24,20 @@ export interface Restored {
 export function restoreWarningsOf(restored: Restored): readonly string[] {
   const { stored } = restored;
   return [
+    aboutAccess(restored),
     aboutSecret(restored),
     stored.tls === 'auto' && !stored['tls-cert'] ? certificateNote : null,
     aboutOptions(restored),
     aboutRejoin(restored),
     aboutToken(restored),
   ].filter((line) => line !== null);
+}
+
+/** A member that is secured only by default refuses the data of an open cluster. */
+function aboutAccess({ origin, stored, file }: Restored): string | null {
+  const before = recordedAnonymous(origin);
+  if (before === 'none' || stored.secure !== undefined || !isSecured(stored)) return null;
+  return `warning: the old cluster let anybody ${before} without a token, so the member starts only after you have chosen its access. To keep the cluster open, add "anonymous": "${before}" to ${file}. To require TLS and tokens, add "secure": true.`;
 }
 
 function aboutSecret({ fingerprints, stored, clusterSecrets }: Restored): string | null {

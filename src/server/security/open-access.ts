@@ -58,13 +58,16 @@ export function refuseOtherAccess(
   recorded: RecordedOptions | undefined,
   subject: string,
 ): void {
-  // Data without a record counts as open.
-  const before = anonymousOf({
+  refuseChange(options, recordedAnonymous(recorded), subject);
+}
+
+/** Returns what callers without a token could do with the recorded options. Data without a record counts as open. */
+export function recordedAnonymous(recorded: RecordedOptions | undefined): AnonymousRight {
+  return anonymousOf({
     anonymous: anonymousRights.find((right) => right === recorded?.options?.anonymous) ?? '',
     secure: recorded?.options?.secure === true,
     authTokens: recorded?.hasToken ? [] : null,
   });
-  refuseChange(options, before, subject);
 }
 
 /** Reports have only the digests of options, so each possible value is tried. */

@@ -56,3 +56,20 @@ test.each<[Restored['stored'], boolean]>([
   const warnings = restoreWarningsOf({ ...faithful, origin, hasConfig: true, stored });
   expect(warnings).toEqual(warns ? [expect.stringContaining('does not set: secure true.')] : []);
 });
+
+test.each<[Restored['stored'], boolean, string[]]>([
+  [{ host: '10.0.0.1' }, false, ['"anonymous": "write" to options.json']],
+  [{ host: '0.0.0.0' }, true, ['"anonymous": "read" to options.json']],
+  [{ host: '10.0.0.1', secure: 'true' }, false, []],
+  [{ host: '10.0.0.1', secure: false }, false, []],
+  [{ host: '10.0.0.1', anonymous: 'write' }, false, []],
+  [{}, false, []],
+])(
+  'a restore of an open cluster with %j and a shared token (%s) names the option that the start needs',
+  (stored, hasToken, steps) => {
+    const origin = { ...cluster, hasAllOptions: true, options: {}, hasToken } as const;
+    expect(restoreWarningsOf({ ...faithful, origin, stored })).toEqual(
+      steps.map((step) => expect.stringContaining(step)),
+    );
+  },
+);
