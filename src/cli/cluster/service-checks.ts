@@ -7,6 +7,7 @@ import type { StatusView } from './member-views.ts';
 import { metaChecks } from './meta-checks.ts';
 import { nameChecks } from './name-checks.ts';
 import { secretChecks } from './secret-checks.ts';
+import { updateChecks } from './updated-instances.ts';
 import { upgradeChecks } from './upgrade-checks.ts';
 
 /**
@@ -21,6 +22,7 @@ export async function checkServices(asked: StatusView, api: ConsulApi, limitMs: 
     ...(await secretChecks(asked)),
     ...(await findNotChecked(asked)),
     ...(await upgradeChecks(asked, api)),
+    ...(await updateChecks(asked, api)),
   ];
 }
 
