@@ -14,6 +14,7 @@ import { needsClusterSecret, ownUrlOf } from '../../server/config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
 import { refuseChangeOfAccess } from '../../server/security/open-access.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
+import { adviseOnVariables } from '../../shared/base/runtime/member-variables.ts';
 import { systemClock } from '../../shared/base/runtime/system-facilities.ts';
 import { version } from '../../shared/base/runtime/version.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
@@ -45,6 +46,8 @@ export async function runMember(
   const signals = watchStopSignals();
   logger.info({ version, pid: process.pid, options: describeOptions(options) }, 'starting');
   for (const warning of warningsOf(options)) logger.warn(warning);
+  const advice = adviseOnVariables(process.env, process.platform);
+  if (advice) logger.info(advice);
 
   void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
