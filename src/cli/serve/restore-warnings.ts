@@ -37,7 +37,8 @@ export function restoreWarningsOf(restored: Restored): readonly string[] {
 function aboutAccess({ origin, stored, file }: Restored): string | null {
   const before = recordedAnonymous(origin);
   if (before === 'none' || stored.secure !== undefined || !isSecured(stored)) return null;
-  return `warning: the old cluster let anybody ${before} without a token, so the member starts only after you have chosen its access. To keep the cluster open, add "anonymous": "${before}" to ${file}. To require TLS and tokens, add "secure": true.`;
+  const setting = before === 'write' || origin?.hasToken ? '"secure": false' : '"anonymous": "read"';
+  return `warning: the old cluster let anybody ${before} without a token, so the member starts only after you have chosen its access. To keep the cluster open, add ${setting} to ${file}. To require TLS and tokens, add "secure": true.`;
 }
 
 function aboutSecret({ fingerprints, stored, clusterSecrets }: Restored): string | null {

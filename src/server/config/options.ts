@@ -16,9 +16,9 @@ import { secretsOfRootMember } from './root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
 import {
   anonymousOf,
-  anonymousOptionFor,
   isSecuredByDefault,
   needsClusterSecret,
+  openOptionFor,
   schemeOf,
   wasSecured,
 } from './security.ts';
@@ -182,7 +182,7 @@ function requireDnsNetworks(options: MemberOptions): void {
 /** Explains a requirement of `secure` to an operator who has not set that option. */
 function noteOnDefault(options: MemberOptions): string[] {
   if (!isSecuredByDefault(options)) return [];
-  const open = anonymousOptionFor(anonymousOf({ ...options, secure: false }));
+  const open = openOptionFor(anonymousOf({ ...options, secure: false }), options);
   return [
     `secure: is true by default, because this member listens beyond loopback (${options.host}). To serve everybody who can reach it instead, set ${open}`,
   ];

@@ -48,6 +48,13 @@ export function anonymousOptionFor(right: AnonymousRight): string {
   return `--anonymous ${right} (MANIFEST_ANONYMOUS=${right})`;
 }
 
+/** Names the option that keeps an open member as it is. `--anonymous read` would also make admin requests need a cluster secret. */
+export function openOptionFor(right: AnonymousRight, { authTokens }: AccessOptions): string {
+  return right === 'read' && authTokens !== null
+    ? '--secure false (MANIFEST_SECURE=false), or --anonymous read together with a cluster secret'
+    : anonymousOptionFor(right);
+}
+
 /** Whether the options need the CA or the admin token, which are derived from the cluster secret. */
 export function needsClusterSecret(options: MemberOptions): boolean {
   return options.secure || tlsOf(options) === 'auto' || ['none', 'read'].includes(options.anonymous);

@@ -14,7 +14,7 @@ import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
 import { type AnonymousRight, anonymousRights } from '../../shared/model/access/token-service.ts';
 import type { MemberOptions } from '../config/member-options.ts';
-import { anonymousOf, anonymousOptionFor, isSecuredByDefault } from '../config/security.ts';
+import { anonymousOf, anonymousOptionFor, isSecuredByDefault, openOptionFor } from '../config/security.ts';
 import { optionDigestsOf } from '../option-records.ts';
 
 const openness: Readonly<Record<AnonymousRight, number>> = { none: 0, read: 1, write: 2 };
@@ -29,7 +29,7 @@ function refuseChange(options: MemberOptions, before: AnonymousRight, subject: s
   if (isSecuredByDefault(options) && before !== 'none') {
     throw new Error(
       `${subject} lets anybody ${before} without a token, but a member that listens beyond loopback (${options.host}) is secured by default. ` +
-        `To keep the cluster open, set ${anonymousOptionFor(before)}. ` +
+        `To keep the cluster open, set ${openOptionFor(before, options)}. ` +
         'To require TLS and tokens, set --secure true (MANIFEST_SECURE=true); "Secure a running cluster" in docs/access.md does this without an outage.',
     );
   }

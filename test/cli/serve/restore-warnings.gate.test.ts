@@ -58,8 +58,8 @@ test.each<[Restored['stored'], boolean]>([
 });
 
 test.each<[Restored['stored'], boolean, string[]]>([
-  [{ host: '10.0.0.1' }, false, ['"anonymous": "write" to options.json']],
-  [{ host: '0.0.0.0' }, true, ['"anonymous": "read" to options.json']],
+  [{ host: '10.0.0.1' }, false, ['"secure": false to options.json']],
+  [{ host: '0.0.0.0' }, true, ['"secure": false to options.json']],
   [{ host: '10.0.0.1', secure: 'true' }, false, []],
   [{ host: '10.0.0.1', secure: false }, false, []],
   [{ host: '10.0.0.1', anonymous: 'write' }, false, []],

@@ -87,17 +87,23 @@ describe('a member on the network without a choice of access', () => {
     expect(() => optionsWith({ ...onNetwork, ...flags })).toThrow(new RegExp(`${option}.*--anonymous write`, 's'));
   });
 
+  test('with a shared token names an option that needs no cluster secret', () => {
+    const flags = { ...onNetwork, ...withToken, storage: 'memory' };
+    expect(() => optionsWith(flags)).toThrow('set --secure false');
+    expect(optionsWith({ ...flags, secure: 'false' }).clusterSecrets).toBeNull();
+  });
+
   test.each<[Flags, string]>([
-    [{}, 'write'],
-    [withToken, 'read'],
-  ])('refuses data that was open with %o, and changes no file', async (before, right) => {
+    [{}, '--anonymous write'],
+    [withToken, '--secure false'],
+  ])('refuses data that was open with %o, and changes no file', async (before, option) => {
     const { 'cluster-secret': _secret, ...place } = await placeOf('a');
     await (await serving(place, before)).stop();
     const files = filesIn(`${place['data-dir']}`);
     const flags = Object.entries({ ...place, ...before, ...onNetwork }).map(([name, value]) => `--${name}=${value}`);
     const { code, err } = await run(['serve', ...flags]);
     expect(code).toBe(1);
-    expect(err).toMatch(new RegExp(`--anonymous ${right}.*--secure true`, 's'));
+    expect(err).toMatch(new RegExp(`set ${option}.*--secure true`, 's'));
     expect(filesIn(`${place['data-dir']}`)).toEqual(files);
   });
 

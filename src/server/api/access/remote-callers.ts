@@ -25,6 +25,8 @@ const admittedForMs = 1_000;
 
 /** Returns the admission of a member whose operator has not chosen `right`. */
 export function onlyLocalCallers(right: AnonymousRight): AnonymousAdmission {
+  // With a shared token, `--anonymous read` would also make admin requests need a cluster secret.
+  const option = right === 'write' ? '--anonymous write' : '--secure false';
   return (caller) => {
     const isRemote =
       caller.header('via')?.includes(remoteCallerMark) || caller.header('x-forwarded-for') === anyRemoteCaller;
@@ -32,7 +34,7 @@ export function onlyLocalCallers(right: AnonymousRight): AnonymousAdmission {
     throw new RegistryError(
       'unauthorized',
       'This registry listens on loopback, so callers on other machines need a token. ' +
-        `Start its members with --secure true and send a token, or open them to everybody with --anonymous ${right}.`,
+        `Start its members with --secure true and send a token, or open them to everybody with ${option}.`,
       { details: { required } },
     );
   };
