@@ -188,9 +188,14 @@ function compare(fleet: Fleet, byDefault: Place): DoctorCheck[] {
       return before.some((each, at) => isWithin(earlier, each) && !isWithin(later, after[at] as Placed));
     };
     const dependents = fleet.dependents.get(service.name);
+    const lacks = (caller: Environment): boolean => {
+      const later = reachOf(caller, after);
+      return !after.some((each) => isWithin(later, each)) && !loses(caller);
+    };
     const effects = [
       loses('plain') && describePlainName(loses(callerOfName(byDefault))),
       describeFallback(service, outside.filter(loses), dependents),
+      describeNewAlarm(service, lacks, dependents),
       ...describeMisplaced(service, fleet, dependents),
     ];
     for (const effect of effects) if (effect) addTo(having, effect, service.name);
@@ -208,7 +213,7 @@ function describePlainName(concernsNames: boolean): string {
   const proxies = concernsNames
     ? ' If Traefik or Prometheus picks those instances, set MANIFEST_DEFAULT_ENVIRONMENT=all on its agent or on the members.'
     : '';
-  return `After the upgrade, ${who} without an environment gets only production, and no longer the instances in staging or development. Set MANIFEST_ENVIRONMENT on each caller outside production or on its agent, or name the environment in its lookup. The variable also ends that caller's calls to production, so first share the services that it needs there.${proxies}`;
+  return `After the upgrade, ${who} without an environment gets only production, and no longer the instances in staging or development. Set MANIFEST_ENVIRONMENT on each caller outside production or on its agent, or name the environment in its lookup. The variable also ends that caller's calls to production, so first share the services that it needs there. An importing Kubernetes Service needs the label chora-manifest/environment, and a client that must read all environments needs '' as its option environment.${proxies}`;
 }
 
 /** @param losers the environments whose callers get the instances without an environment only before the upgrade */
@@ -225,6 +230,19 @@ function describeFallback(
       : 'Callers outside production may use instances without an environment, and no longer reach them after the upgrade.';
   const where = isSynced ? ' Change synced instances at their origin.' : '';
   return `${effect} Give the instances their environment, or add "${sharedKey}: true" to their metadata.${where} In a cluster without production, set the members' option default-environment instead.`;
+}
+
+/** @param lacks tells whether the clients in an environment reach no instance, neither before the upgrade nor after it */
+function describeNewAlarm(
+  { placed }: Service,
+  lacks: (caller: Environment) => boolean,
+  dependents: ReadonlySet<Place> = new Set(),
+): string | false {
+  // A preview raises no alarm, and a service that runs only in previews is missing already.
+  if ([...placed.values()].every(({ environment }) => isPreview(environment))) return false;
+  const alarmed = [...dependents].flatMap((each) => (each && !isPreview(each) && lacks(each) ? each : [])).sort();
+  if (alarmed.length === 0) return false;
+  return `Services in ${formatList(alarmed, { most: 3 })} depend on instances that run only in other environments, which the reports call missing after the upgrade. Start an instance beside the dependents, add "${sharedKey}: true" to the metadata of production's instances, or remove the dependency.`;
 }
 
 /** Finds the instances without an environment whose tag, or else whose host, points to one outside production. */

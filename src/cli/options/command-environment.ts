@@ -1,10 +1,17 @@
 /** `MANIFEST_ENVIRONMENT` puts a command into an environment: for its registrations, changes and reports, and `get` and `wait`. */
 
 import { checkedEnvironment } from '../../client/discovery/own-environment.ts';
+import { formatList } from '../../shared/base/text/formats.ts';
 import { printable } from '../../shared/base/text/printable.ts';
+import type { Overview } from '../../shared/model/overview.ts';
 import { emptyVariableProblem, inOwnEnvironment } from '../../shared/model/own-environment.ts';
 import { environmentIn, environmentKey } from '../../shared/replicated/consul/meta.ts';
-import { environmentProblem, isFurther, parseEnvironment } from '../../shared/replicated/environment-names.ts';
+import {
+  environmentProblem,
+  isFurther,
+  isPreview,
+  parseEnvironment,
+} from '../../shared/replicated/environment-names.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { Environment, Metadata } from '../../shared/replicated/records.ts';
 import { orUsageError, usageError } from '../terminal/exit-codes.ts';
@@ -32,6 +39,21 @@ export function environmentOfReport(flag: string | undefined): Environment | und
   return flag === undefined
     ? (environmentOfCommand() ?? namedEnvironment())
     : checkedEnvironment(flag, '--environment');
+}
+
+/**
+ * Returns a line for standard error if the variable hides other environments from a report. The reader may not know that the
+ * variable is set, and would take the report for the whole cluster.
+ * @param subject what the report is about
+ */
+export function hiddenEnvironmentsNote(overview: Overview | null, subject: 'problems' | 'services'): string {
+  const { environment: shown, environments = [] } = overview ?? {};
+  const hidden = environments
+    .filter(({ problems }) => subject === 'services' || problems > 0)
+    .flatMap(({ environment }) => (environment === shown || isPreview(environment) ? [] : environment));
+  if (shown === undefined || hidden.length === 0) return '';
+  const note = `MANIFEST_ENVIRONMENT limits this report to ${shown}, but there are also ${subject} in ${formatList(hidden, { most: 3 })}.`;
+  return `note: ${printable(note)} Unset the variable to see all environments.\n`;
 }
 
 /**

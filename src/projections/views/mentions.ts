@@ -20,6 +20,7 @@ import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { hasClearedFailure, isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Census } from './census.ts';
+import { describingAbsence } from './facts/boundary.ts';
 import type { Facts } from './facts/index.ts';
 import { describingMinimum } from './minimums.ts';
 import { countingPreviews } from './previews.ts';
@@ -108,10 +109,11 @@ export class Mentions {
       );
       const hasMoved =
         !vanished && hasOthers && vacancies.length > 0 && (yield* this.#facts.findingMoveAway(service, verdict));
+      const hidesOthers = hasOthers && (yield* describingAbsence(this.#records, service, verdict)).length > 0;
       if (vanished) this.#vanished.take({ service, verdict });
       // Members have a report of their own.
       else if (service === membersService) continue;
-      else if (hasFailingCalls || isNotable(verdict, rosterIn(rosters, verdict)))
+      else if (hasFailingCalls || hidesOthers || isNotable(verdict, rosterIn(rosters, verdict)))
         this.#notes.take({ service, verdict });
       else if (hasMoved) this.#notes.take({ service, verdict, isMove: true });
     }

@@ -64,7 +64,8 @@ test(
     await add('cron', { manifest_shared: true }, { ...onStagingHost, candidate: true });
     await add('geo', { manifest_shared: true, tags: ['staging'] });
     await add('web', { ...production, dependencies: ['geo'] });
-    await add('web', { environment: 'pr-1-on-staging', dependencies: ['db'] });
+    await add('web', { environment: 'pr-1-on-staging', dependencies: ['db', 'ledger'] });
+    await add('news', { ...staging, dependencies: ['ledger', 'lab', 'unregistered'] });
     expect(await findings()).toMatchObject([
       about(['cron'], /^cron: A candidate .* suggest staging.* stop the old candidates first\.$/),
       about(
@@ -74,6 +75,7 @@ test(
       about(['billing', 'cache'], /outside production may use .*manifest_shared: true/),
       about(['geo'], /Production depends on .* register it in production, and share it\.$/),
       about(['db'], /Services in pr-1-on-staging and staging depend on .*manifest_shared: true/),
+      about(['ledger'], /Services in staging depend on .* missing .*manifest_shared: true.* remove the dependency\.$/),
     ]);
 
     const many = Array.from({ length: 30 }, (_, at) => `job-${10 + at}`);

@@ -1,6 +1,7 @@
 /** `why` explains a lookup that the boundary between environments leaves empty. */
 
 import { beforeEach, expect, test } from 'vitest';
+import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import type { Sharing } from '../../../src/projections/views/reach.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { serves, verdictFor } from '../../../src/shared/model/verdict.ts';
@@ -24,6 +25,11 @@ function isReady(dependent: string, dependency: string, sharing?: Sharing): bool
   return serves(verdictFor(verdictOf(dependent), verdictOf(dependency)));
 }
 
+function readOverview() {
+  const { records, state } = world;
+  return inOneGo(makingOverview(records.catalog, state.position, records.history, records)).value;
+}
+
 function endClaim(name: string, environment: Environment): void {
   world.apply({ type: 'expect', name, environment, count: 0 });
 }
@@ -40,6 +46,23 @@ test.each([{}, production])('names the environment that has a service, and how t
     expect(summary).toContain('manifest_shared: true');
   }
   expect(await summaryOf('mail', 'production')).not.toContain('caller');
+});
+
+test.each([{}, production])('each report on a missing service says once how to end the alarm: %o', async (metadata) => {
+  world.start('mail', metadata);
+  world.start('shop', { ...staging, dependencies: ['mail', 'fax'] });
+  const { problems } = readOverview();
+  const factsOf = (name: string) =>
+    problems
+      .find(({ service }) => service === name)
+      ?.facts?.map(({ text }) => text)
+      .join(' ');
+  for (const report of [factsOf('mail'), await summaryOf('mail'), await summaryOf('mail', 'staging')]) {
+    expect(report?.match(/has instances in production, but a caller in staging/g)).toHaveLength(1);
+    expect(report).toMatch(/manifest_shared: true.* remove it from their dependencies/);
+  }
+  expect(await summaryOf('mail')).toContain('It has no instance in staging,');
+  expect(factsOf('fax')).toBe('It is needed by shop.');
 });
 
 test.each([{}, production])('traces a failure in staging to a shared dependency: %o', async (metadata) => {
@@ -105,6 +128,24 @@ test('says that the claim of production leaves the plain name empty, until that 
   endClaim('mail', 'production');
   expect(isReady('shop', 'mail')).toBe(true);
   expect(await summaryOf('mail')).not.toContain('claim');
+});
+
+test.each([
+  [production, 100],
+  [production, 4_000],
+  [{}, 700],
+] as const)('the overview mentions the claim that %o keeps after %i s and a clean stop', (metadata, seconds) => {
+  const readNotes = () => {
+    const { service_notes = [], vanished_services = [] } = readOverview();
+    return [...service_notes, ...vanished_services].map(({ text }) => text).join(' ');
+  };
+  world.start('mail/a', metadata);
+  world.start('mail/b', staging);
+  world.wait(seconds);
+  world.stop('mail/a');
+  expect(readNotes()).toMatch(/production claims it, .* "chora-manifest expect mail 0"\./);
+  endClaim('mail', 'production');
+  expect(readNotes()).not.toContain('claim');
 });
 
 test('says that the claim of a crashed preview hides its base, until that claim is ended', async () => {

@@ -19,7 +19,7 @@ import {
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { readPreviewNotes } from '../../cluster/preview-notes.ts';
-import { environmentOfReport } from '../../options/command-environment.ts';
+import { environmentOfReport, hiddenEnvironmentsNote } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { once, parseDurationMs } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -219,6 +219,7 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   );
   const notes = preview_notes?.map((note) => `${paint(printable(writeLocally(note)), 'red', io.colour)}\n`).join('');
   io.write(data ?? (notes ? `${notes}\n` : '') + renderStatus(status, services, io.colour));
+  if (flags.environment === undefined) io.writeError(hiddenEnvironmentsNote(services.overview, 'problems'));
   if (services.refusal) io.writeError(`note: this shows no problems and no services. ${printable(services.refusal)}\n`);
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.

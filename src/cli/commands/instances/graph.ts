@@ -1,7 +1,7 @@
 import { inOneGo } from '../../../shared/base/slices.ts';
 import { findOnlyPreview, omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { nameQuestion } from '../../../shared/replicated/validation/meant-name.ts';
-import { environmentOfReport } from '../../options/command-environment.ts';
+import { environmentOfReport, hiddenEnvironmentsNote } from '../../options/command-environment.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -45,6 +45,11 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
   const environment = environmentOfReport(flags.environment);
   const client = await clientFor(flags);
   const received = await client.dependencies({ environment });
+  if (environment && flags.environment === undefined) {
+    // The graph stays useful without the note.
+    const overview = await client.overview({ environment, consistency: 'stale' }).catch(() => null);
+    io.writeError(hiddenEnvironmentsNote(overview, 'services'));
+  }
   // Scripts get all environments, as from the API, while a picture omits the previews.
   const isWhole = environment === undefined && (flags.output === 'json' || flags.output === 'yaml');
   const preview = isWhole || environment || name === null ? undefined : findOnlyPreview(received, name)?.environment;

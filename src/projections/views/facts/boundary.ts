@@ -2,9 +2,11 @@
 
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { boundaryText } from '../../../shared/model/selector/boundary-text.ts';
+import { type EnvironmentVerdict, namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { baseOf, isFurther } from '../../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
-import { claimsFor, type ReachFacts, reachFor } from '../reach.ts';
+import { claimsFor, keepsClaim, type ReachFacts, reachFor } from '../reach.ts';
+import { environmentOfVerdict } from '../subject.ts';
 import { reachedTallies, tallying } from '../verdict/tally.ts';
 
 /** @param caller is `undefined` for a caller without an environment */
@@ -21,4 +23,22 @@ export function* describingBoundary(
   // A lookup does not see the further environments of others.
   const environments = [...tallies.keys()].filter((each) => !isFurther(each) || each === baseOf(caller));
   return boundaryText({ service, caller: caller ?? 'plain', environments, claims });
+}
+
+/** A lookup in DNS leaves no record, so the registry cannot tell whether a dependent crosses the boundary on purpose. */
+const crossingAdvice =
+  'If its dependents already call another environment, remove it from their dependencies to end this alarm.';
+
+/**
+ * Returns the sentences for a service that is missing or has stopped in the environment of a verdict, although it runs in
+ * another one. DNS and Consul's API give only an empty result, so their users learn the cause and the fix from the reports.
+ */
+export function* describingAbsence(facts: ReachFacts, service: string, verdict: EnvironmentVerdict): Sliced<string[]> {
+  const { state } = verdict;
+  if (state !== 'missing' && state !== 'stopped') return [];
+  const isClaimed = environmentOfVerdict(verdict) === 'production' && keepsClaim(facts, service, 'production');
+  if (state === 'stopped' && !isClaimed) return [];
+  const text = yield* describingBoundary(facts, service, isClaimed ? undefined : namedEnvironmentOf(verdict));
+  if (!text) return [];
+  return isClaimed ? [text] : [text, crossingAdvice];
 }

@@ -21,6 +21,7 @@ import { covering, environmentOfVerdict } from '../subject.ts';
 import { copiesOf, reachedTallies, tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
+import { describingAbsence } from './boundary.ts';
 import { maxReasons } from './reasons.ts';
 import type { FoundFact, Scene } from './scene.ts';
 
@@ -42,7 +43,10 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
     text ? [{ kind: 'traffic', subject: service, ...phrase`${text}` }] : [],
   );
   const text = `It is needed by ${listOf(dependents)}.`;
-  return dependents.length > 0 ? [...facts, { kind: 'traffic', seen: 'needed', subject: service, text }] : facts;
+  if (dependents.length > 0) facts.push({ kind: 'traffic', seen: 'needed', subject: service, text });
+  for (const each of yield* describingAbsence(scene, service, verdict))
+    facts.push({ kind: 'traffic', subject: service, text: each });
+  return facts;
 }
 
 function* describingRegions(scene: Scene, region: string): Sliced<Wording> {

@@ -233,7 +233,7 @@ function locateCurrentProblem({ verdict, facts, nowMs }: Present, outage?: Outag
 /** If the boundary leaves a caller without an instance, the explanation ends with the error of that caller's lookup. */
 async function addBoundary(sources: Sources, { service, environment }: Inquiry, draft: Draft): Promise<Draft> {
   const text = await sources.reader.run(describingBoundary(sources, service, environment));
-  if (!text) return draft;
+  if (!text || draft.current_facts?.some((each) => each.text === text)) return draft;
   const fact = toServiceFact({ kind: 'traffic', subject: service, environment, text });
   const statements = [...draft.statements, ...toStatements('fact', [text])];
   return { ...draft, statements, current_facts: [...(draft.current_facts ?? []), fact] };

@@ -21,7 +21,7 @@ export function* explainingNoOutage(
   { timeline, past, searchedMs, hasEarlier }: Investigation,
   verdict?: Verdict,
 ): Sliced<Account> {
-  const where = environment ? ` in ${environment}` : '';
+  const where = whereOf(environment, verdict);
   const askedMs = atMs ?? nowMs;
   const near = clusterEvents.filter(
     ({ at, since = at }) => Date.parse(since) <= askedMs && Date.parse(at) >= askedMs - shortlyMs,
@@ -61,6 +61,12 @@ export function* explainingNoOutage(
     before && phrase`An earlier outage began at ${timeOf(before.atMs)}.`,
     after && phrase`A later outage began at ${timeOf(after.atMs)}.`,
   );
+}
+
+/** A service that is missing in one environment can have instances in another, so the words then name the environment. */
+function whereOf(asked: string | undefined, verdict: Verdict | undefined): string {
+  const environment = asked ?? (verdict?.others && verdict.environment);
+  return environment ? ` in ${environment}` : '';
 }
 
 /** The roster knows a failure from before this member's history, as on a member that has received a snapshot. */

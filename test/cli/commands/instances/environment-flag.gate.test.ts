@@ -1,8 +1,9 @@
 import { EventEmitter } from 'node:events';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createProgram } from '../../../../src/cli/program.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { run } from '../../command-line.ts';
 
 /** These commands read no services, or they change the instance or the lock that their arguments name. */
@@ -38,4 +39,27 @@ test('get shows one environment, and the variable of the clients hides nothing f
   process.env.MANIFEST_ENVIRONMENT = 'development';
   onTestFinished(() => void delete process.env.MANIFEST_ENVIRONMENT);
   expect((await get()).out.trim().split('\n').sort()).toEqual(['web/production', 'web/staging']);
+});
+
+test('status and graph say so if the variable hides something, which a flag does on purpose', async () => {
+  await using registry = await startTestRegistry();
+  using client = new ManifestClient(registry.url);
+  const notesIn = async (own: string, ...flags: string[]) => {
+    const notes: (string | undefined)[] = [];
+    for (const command of ['status', 'graph']) {
+      vi.stubEnv('MANIFEST_ENVIRONMENT', own);
+      const { err } = await run([command, '--url', registry.url, '--json', ...flags]);
+      notes.push(err.match(/^note: MANIFEST_ENVIRONMENT .*/m)?.[0]);
+    }
+    return notes;
+  };
+  await client.register({ ...web, id: 'live', metadata: { dependencies: ['fax'] } });
+  await client.register({ ...web, id: 'preview', metadata: { environment: 'pr-1-on-staging' } });
+  expect(await notesIn('production')).toEqual([undefined, undefined]);
+  await client.register({ ...web, id: 'test', metadata: { environment: 'staging' } });
+  await expect
+    .poll(() => notesIn('production'), { timeout: patienceMs })
+    .toEqual([undefined, expect.stringMatching(/to production, .* services in staging\. Unset/)]);
+  expect((await notesIn('staging'))[0]).toMatch(/to staging, .* problems in production\. Unset/);
+  expect(await notesIn('staging', '--environment', 'staging')).toEqual([undefined, undefined]);
 });
