@@ -53,8 +53,10 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
     else forgotten.push(vacancy);
   }
   const earlier = yield* findingEarlierFailures(scene, losses);
+  const ofLosses = yield* describingLosses(scene, losses, earlier);
   return [
-    ...(yield* describingLosses(scene, losses, earlier)),
+    ...ofLosses,
+    ...factsOfKeptCrash(scene, ofLosses),
     ...factsOfAwaited(scene, losses),
     ...(yield* describingForgotten(forgotten)),
     ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
@@ -139,6 +141,16 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<FoundFact[]
     const subject = group.label ?? group.instance ?? '';
     return { kind: 'loss', subject, atMs: Date.parse(group.since), ...toSentence(clause) };
   });
+}
+
+/** The roster keeps the crash of an instance that has registered again, even if this member lacks its event. */
+function factsOfKeptCrash({ verdict: { failure }, roster }: Scene, stated: readonly FoundFact[]): FoundFact[] {
+  if (failure?.kind !== 'crash') return [];
+  const vacancy = roster?.vacancies.get(failure.instance);
+  const isTheCrash = ({ kind, instance }: Loss): boolean => kind === 'crash' && idOf(instance) === failure.instance;
+  if (!vacancy || isGone(vacancy.of) || stated.some(({ losses }) => losses?.some(isTheCrash))) return [];
+  const subject = failure.label ?? failure.instance;
+  return [{ kind: 'restart', subject, text: `Earlier, instance ${failureText(failure)}.` }];
 }
 
 /** The sentence on a silence covers all instances alike, but the verdict does not count the awaited ones as failed. */
