@@ -62,7 +62,10 @@ export class WitnessesHeard {
     }
     for (const sentence of summary.split('. ')) {
       const isOfShortage = sentence.includes(' has run out of ');
-      for (const witness of truth.witnesses.filter(({ name }) => sentence.includes(`The caller ${name}`)))
+      const matching = truth.witnesses.filter(({ name }) => sentence.includes(`The caller ${name}`));
+      // The name of one caller can begin with that of another one, as shop-desk does with shop.
+      const longest = Math.max(...matching.map(({ name }) => name.length));
+      for (const witness of matching.filter(({ name }) => name.length === longest))
         story.expect(
           '5-false-cut-off',
           isOfShortage ? this.#hearing.mayLackFiles([witness.name]) : this.#hearing.maySeemCutOff(witness),
