@@ -120,6 +120,7 @@ describe('a gateway that listens beyond loopback', () => {
     expect(await statusOf('DELETE', { host: 'node-1:8500' })).toBe(404);
     expect(await statusOf('DELETE', { host: foreign, origin: `http://${foreign}` })).toBe(403);
     expect(await statusOf('DELETE', { host: foreign, origin: 'null' })).toBe(403);
+    expect(await statusOf('DELETE', { host: foreign, origin: 'chrome-extension://abc' })).toBe(403);
     expect(await statusOf('DELETE', { host: '10.0.0.1:8500', origin: 'https://ui.example' })).toBe(404);
   });
 
