@@ -10,9 +10,10 @@ import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
+import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
-import { isRemoval } from '../../roster/observations.ts';
+import { isExpiry, isRemoval } from '../../roster/observations.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf, shownFailure } from '../verdict/failure.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';
@@ -24,6 +25,7 @@ import {
   kindOfChange,
   kindOfState,
   type Loss,
+  latestMsOf,
   switchingMs,
 } from '../why/losses.ts';
 import { distinct, labelOf, nameInstances, quoted, subjectOf } from '../why/sentences.ts';
@@ -52,7 +54,7 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
     if (loss) losses.push(loss);
     else forgotten.push(vacancy);
   }
-  const earlier = yield* findingEarlierFailures(scene, losses);
+  const earlier = [...(yield* findingLoneExpiries(scene, losses)), ...(yield* findingEarlierFailures(scene, losses))];
   const ofLosses = yield* describingLosses(scene, losses, earlier);
   return [
     ...ofLosses,
@@ -124,6 +126,23 @@ function* findingEarlierFailures({ events, nowMs }: Scene, current: readonly Los
     else failures.push({ kind, instance, event });
   }
   return failures.reverse();
+}
+
+/** Returns the further failures of the last hour whose first event this member lacks, so that only an expiry shows them. */
+function* findingLoneExpiries({ events, nowMs }: Scene, current: readonly Loss[]): Sliced<Loss[]> {
+  const failures: Loss[] = [];
+  const known = new Set(current.map(({ instance }) => instance.leaseId));
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    const header = eventHeaderOf(event);
+    const { leaseId, maintenance } = header.instance;
+    if (isServing(header.previous) || header.previous?.leaseId !== leaseId) known.add(leaseId);
+    if (known.has(leaseId) || maintenance?.draining || !isExpiry(event)) continue;
+    const kind = kindOfChange(event);
+    if (kind && isFailureKind(kind))
+      failures.push({ kind, instance: event.instance, event: undefined, removal: event });
+  }
+  return failures.filter((loss) => latestMsOf(loss) > nowMs - lapseMs);
 }
 
 /** The roster knows the departures whose events this member lacks, and the places that `expect` has added. */

@@ -6,7 +6,7 @@ import { joinPhrases, phrase, timeOf, toSentence, type Wording } from '../../../
 import { noRefusals } from '../../../shared/model/causes/refused-heartbeats.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { ownClauseOf, refusalOf } from '../why/causes.ts';
-import { isFailureKind, type Loss } from '../why/losses.ts';
+import { isFailureKind, type Loss, latestMsOf } from '../why/losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
 import { countOccasions } from '../why/occasions.ts';
 import { distinct, labelOf, listOf, nameInstances } from '../why/sentences.ts';
@@ -137,6 +137,8 @@ function countLosses(losses: readonly Loss[]): number {
 
 const areRepeated = (losses: readonly Loss[]): boolean => countLosses(losses) > labelsOf(losses).length;
 
-function timeOfLoss({ kind, event, instance }: Loss): number {
-  return (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? event?.atMs ?? 0;
+function timeOfLoss(loss: Loss): number {
+  const { kind, event, instance, removal } = loss;
+  const drainedMs = kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined;
+  return drainedMs ?? event?.atMs ?? (removal ? Math.max(0, latestMsOf(loss)) : 0);
 }

@@ -146,6 +146,24 @@ test('a new registration is no restart if the history has lost the failure befor
   expect(await summaryOf()).not.toContain('restarted');
 });
 
+test.each([
+  ['has', false],
+  ['has lost', true],
+])('mentions a replaced instance once if the history %s the failure before its expiry', async (_, isLost) => {
+  stage.start('web/d', { host: 'd', hasCheck: true });
+  stage.report('web/d', 'passing');
+  stage.wait(700);
+  stage.start('web/e', { host: 'e' });
+  const at = stage.now;
+  stage.report('web/d', 'critical', 'HTTP 503');
+  stage.wait(30);
+  if (isLost) stage.history.reset(stage.state.position);
+  stage.lapse('web/d', 'removed');
+  stage.start('web/f', { host: 'f' });
+  const text = expect.stringMatching(/^At \S+, the http check of instance d .* failed with "HTTP 503"\.$/);
+  expect((await stage.why('web')).current_facts).toMatchObject([{ kind: 'restart', at, text }]);
+});
+
 test('a member without the events of a series of restarts does not claim that the instance failed', async () => {
   for (let round = 0; round < 4; round++) {
     stage.wait(20);
