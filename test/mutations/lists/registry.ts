@@ -9,7 +9,7 @@ export const registryMutations: readonly Mutation[] = [
     replacement: 'isFinal(command, result)',
     caughtBy: [
       { test: 'test/member/service/guarded-drains.gate.test.ts', named: 'one outcome' },
-      { simulatorSeeds: 10, world: 'drains' },
+      { simulatorSeeds: 40, world: 'drains' },
     ],
   },
   {

@@ -88,11 +88,19 @@ export const restartMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'A service whose instances have all failed cannot be repaired',
+    title: 'An instance that was removed long ago cannot be repaired',
     file: 'src/shared/replicated/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs < 0',
-    caughtBy: story('repair'),
+    caughtBy: [{ test: 'test/state/registry/drains/runs.gate.test.ts', named: 'a minute to recover' }],
+  },
+  {
+    problem: null,
+    title: 'The failure of a listed instance delays no restart',
+    file: 'src/state/registry/drains/turns.ts',
+    search: 'failedMs >= shortFailureMs',
+    replacement: 'failedMs >= 0',
+    caughtBy: [{ test: 'test/state/registry/drains/turns.gate.test.ts', named: 'only after a minute' }],
   },
   {
     problem: null,
