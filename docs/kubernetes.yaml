@@ -111,7 +111,7 @@ spec:
                 matchLabels: { app.kubernetes.io/name: "manifest" }
       containers:
         - name: manifest
-          image: "registry.example.com/chora-manifest:0.8.0"
+          image: "registry.example.com/chora-manifest:0.9.0"
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
