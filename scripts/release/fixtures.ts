@@ -16,8 +16,9 @@ import { untilAligned, withMovedRoster, writeRemovals, writeSpellings } from './
 import { writeDeadIds, writeMinimums, writeNamedWorkers, writeNames, writeWorkers } from './level-14-drains.ts';
 import { writeEnvironments, writeReaders } from './level-14-environments.ts';
 import { writeLevelFifteen } from './level-15.ts';
+import { writeLevelSixteen } from './level-16.ts';
 import { editSnapshot } from './snapshot-edits.ts';
-import { longTtl, until } from './steps.ts';
+import { longTtl, shortTtl, until } from './steps.ts';
 import { writeUpgradedMember } from './upgraded-member.ts';
 
 if (process.argv.length > 2) {
@@ -92,8 +93,7 @@ async function write(name: string): Promise<void> {
   });
   await consul(`check/warn/service:Consul_${name}:1?note=slow`);
   await consul(`service/maintenance/Consul_${name}?enable=true&reason=repair`);
-  const short = { heartbeat_interval: 1, unhealthy_after: 1.1, remove_after: 1.2 };
-  await client.register(registration(name, 'expired', { ttl: short }));
+  await client.register(registration(name, 'expired', { ttl: shortTtl }));
   await until('an expiry', async () => (await client.list({ services: [name] })).length === 3);
 }
 
@@ -108,6 +108,7 @@ try {
   await writeFullMember(join(directory, 'full'));
   await writeUpgradedMember(join(directory, 'upgraded'));
   await writeLevelFifteen(join(directory, 'level-15'));
+  await writeLevelSixteen(join(directory, 'level-16'));
   await startMembers();
   await writeManyRows(client);
   // After a cold start, these instances are presumed to be up.
@@ -155,6 +156,7 @@ try {
     'upgraded',
     'full',
     'level-15',
+    'level-16',
     ...cluster.members.map(({ id }) => id),
   ];
   execFileSync('tar', ['-I', 'gzip -9', '-cf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);

@@ -1,12 +1,12 @@
 /** This file writes the data that feature level 15 adds. It uses its own member, because it fills the quota of sessions. */
 
 import type { ManifestClient } from '../../src/client/index.ts';
-import { levelFor } from '../../src/shared/replicated/feature-levels.ts';
+import { latestLevel } from '../../src/shared/replicated/feature-levels.ts';
 import { sameTargets } from '../../src/shared/replicated/nodes/hosted-checks.ts';
 import { asAdmin, callAsAdmin } from '../../test/harness/released-level-9.ts';
 import { call, registration } from '../../test/harness/rest.ts';
 import { type SingleMember, withSingleMember } from './single-member.ts';
-import { longTtl, refused, until } from './steps.ts';
+import { hostService, longTtl, nodeOf, refused, shortTtl, until, untilExpired } from './steps.ts';
 
 const preview = 'pr-15-on-staging';
 
@@ -16,18 +16,19 @@ const smallQuota = { MANIFEST_MAX_STATE_BYTES: String(2 * 1024 ** 2) };
 /** The snapshot has the whole first round of writes, and only the log has the second one. */
 export function writeLevelFifteen(target: string): Promise<void> {
   return withSingleMember(target, async (member) => {
-    await member.start(levelFor.processes, { ...smallQuota, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20' });
+    await member.start(latestLevel, { ...smallQuota, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20' });
     await writeRound(member, 'in-snapshot');
     await untilSnapshot(member.url);
     await member.stop();
-    await member.start(levelFor.processes, smallQuota);
+    await member.start(latestLevel, smallQuota);
     await writeRound(member, 'in-log');
     member.saveBackup('backup.snapshot');
   });
 }
 
-async function writeRound({ url, client }: SingleMember, prefix: string): Promise<void> {
-  await writeProcesses(url, client, prefix);
+async function writeRound(member: SingleMember, prefix: string): Promise<void> {
+  const { url, client } = member;
+  await writeProcesses(member, prefix);
   await writeYieldingPreviews(url, client, prefix);
   await writeLostDependencies(client, prefix);
   await writeReserves(url, prefix);
@@ -44,18 +45,13 @@ async function untilSnapshot(url: string): Promise<void> {
 }
 
 /** The first letter of an id names its host, and the ids of one host belong to one process. */
-async function writeProcesses(url: string, client: ManifestClient, prefix: string): Promise<void> {
+async function writeProcesses(member: SingleMember, prefix: string): Promise<void> {
+  const { client } = member;
   const [restarted, maintained] = [`restarted-${prefix}`, `maintained-${prefix}`];
-  const host = async (Name: string, ID: string, fields: object = {}): Promise<{ name: string; id: string }> => {
-    const address = `192.0.2.${ID.charCodeAt(0)}`;
-    const node = { name: `${ID[0]}-${prefix}`, address, meta: {}, version: '1.0.0' };
-    await callAsAdmin(url, 'PUT', 'agent/hosted', { node, service: null, checks: [] });
+  const host = (Name: string, ID: string, fields: object = {}) => {
     const service = { Name, ID: `${Name}-${ID}`, Port: 19_499, Meta: Name === restarted ? { min_up: '2' } : {} };
     const compared = ID.endsWith('1') ? {} : { check_targets: sameTargets };
-    const request = { node, service, checks: [], ...compared, ...fields };
-    const { name, id } = await callAsAdmin(url, 'PUT', 'agent/hosted', request);
-    await client.heartbeat({ name, id });
-    return { name, id };
+    return hostService(member, nodeOf(ID.charAt(0), prefix), { service, ...compared, ...fields });
   };
 
   await host(restarted, 'a1');
@@ -89,9 +85,8 @@ async function writeYieldingPreviews(url: string, client: ManifestClient, prefix
 
 async function writeLostDependencies(client: ManifestClient, prefix: string): Promise<void> {
   const name = `lost-${prefix}`;
-  const ttl = { heartbeat_interval: 1, unhealthy_after: 1.1, remove_after: 1.2 };
-  await client.register(registration(name, 'only', { ttl, metadata: { dependencies: ['db', 'queue'] } }));
-  await until(`${name} to expire`, async () => (await client.list({ services: [name] })).length === 0);
+  await client.register(registration(name, 'only', { ttl: shortTtl, metadata: { dependencies: ['db', 'queue'] } }));
+  await untilExpired(client, name, 'only');
 }
 
 /** Sessions with a TTL of a day fill the quota. Then one session of each reserve takes a lock. */

@@ -10,7 +10,7 @@ import { call } from './rest.ts';
  * From level 7 on, `tokens.json` has the secrets of tokens by their names. From level 9 on, `level-9.json` has what
  * `levelNineContentOf` returned. From level 12 on, `departures.json` has the tokens of departed hosts. From level 14 on,
  * `readers.json` has the tokens of limited readers, and the folders `upgraded` and `full` each have the data directory and the
- * backups of a cluster of one member. From level 15 on, so does the folder `level-15`.
+ * backups of a cluster of one member. The folders `level-15` and `level-16` have the same, each from its level on.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 

@@ -44,7 +44,8 @@ async function unpack(archive: string) {
   // Level 12 adds 130 equal instances, and eight instances for rosters. Level 13 adds two nodes, four instances
   // with clashing names, and four that share an address. Level 14 adds 86, apart from those in further environments.
   const level = levelOf(archive);
-  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174, 14: 260, 15: 260 }[level] ?? 6);
+  const counts: Record<number, number> = { 8: 8, 9: 8, 10: 18, 11: 26, 12: 164, 13: 174, 14: 260, 15: 260, 16: 260 };
+  expect(registrations).toHaveLength(counts[level] ?? 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))

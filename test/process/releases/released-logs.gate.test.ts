@@ -26,10 +26,12 @@ import { temporaryDirectory } from '../programs/program.ts';
 import { captureIn } from './released-level-12.ts';
 import { expectServersAndRosters } from './released-level-14.ts';
 import { expectLevelFifteen } from './released-level-15.ts';
+import { expectLevelSixteen } from './released-level-16.ts';
 
 const levelThirteen = '0.6.0-level-13.tar.gz';
 const levelFourteen = '0.7.0-level-14.tar.gz';
 const levelFifteen = '0.8.0-level-15.tar.gz';
+const levelSixteen = '0.9.0-level-16.tar.gz';
 
 /** Unpacks an archive, and returns a function that gives the path of a file in it. */
 function unpack(archive: string): (...names: readonly string[]) => string {
@@ -86,6 +88,7 @@ test.each([
   [levelFourteen, 'node-1'],
   [levelFourteen, 'node-2'],
   [levelFifteen, 'node-1'],
+  [levelSixteen, 'node-1'],
 ])('in %s, the snapshot and the log of %s lead to the backup', async (archive, member) => {
   const at = unpack(archive);
   await expectReplay(at(member), at('backup.snapshot'));
@@ -98,11 +101,14 @@ test('the snapshot and the log of level 14 each have the servers and the rosters
   expectServersAndRosters(await captureIn(at('backup.snapshot')), 'in-log');
 });
 
-test('the snapshot and the log of level 15 each have the processes, previews, dependencies and reserves of that level', async () => {
-  const at = unpack(levelFifteen);
-  const [snapshot = ''] = readdirSync(at('level-15/node-1/snapshots'));
-  expectLevelFifteen(await captureIn(at('level-15/node-1/snapshots', snapshot)), 'in-snapshot');
-  expectLevelFifteen(await expectReplay(at('level-15/node-1'), at('level-15/backup.snapshot')), 'in-log');
+test.each([
+  ['level-15', levelFifteen, expectLevelFifteen],
+  ['level-16', levelSixteen, expectLevelSixteen],
+])('the snapshot and the log in the folder %s each have what that level adds', async (folder, archive, expectLevel) => {
+  const at = unpack(archive);
+  const [snapshot = ''] = readdirSync(at(folder, 'node-1/snapshots'));
+  expectLevel(await captureIn(at(folder, 'node-1/snapshots', snapshot)), 'in-snapshot');
+  expectLevel(await expectReplay(at(folder, 'node-1'), at(folder, 'backup.snapshot')), 'in-log');
 });
 
 test('a log that three releases have written keeps the rosters of 0.6.0, and moves "prod" at level 14', async () => {
