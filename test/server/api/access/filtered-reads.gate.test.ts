@@ -56,6 +56,16 @@ test('a cached listing is not shared with a token that sees less, or more', asyn
   }
 });
 
+test('a prepared query exists only for a service of which the token sees a present or recent instance', async () => {
+  const secret = await apis.secured.create('queries', { read_services: ['query-*'], environments: ['staging'] });
+  await register('query-left', 'a', 1, 'staging');
+  await register('query-hidden', 'a', 2, 'production');
+  await apis.registry.deregister({ name: 'query-left', id: 'a' });
+  const statusOf = async (name: string) => (await get(`query/${name}/execute`, secret)).status;
+  expect(await Promise.all(['query-left', 'query-hidden', 'query-unknown'].map(statusOf))).toEqual([200, 404, 404]);
+  await apis.registry.deregister({ name: 'query-hidden', id: 'a' });
+});
+
 test.each(['services?name=web', 'services?name=none', 'services/web/instances', 'history', 'sd/prometheus'])(
   '%s says that it is filtered, and has another ETag, even through a gateway',
   async (path) => {
