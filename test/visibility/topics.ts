@@ -21,7 +21,9 @@ export function randomTopic(random: SimulatedRandom, viewer: Viewer, lives: read
   const nameable = isLimited(viewer) ? [...releasedEnvironments, ...furtherEnvironments] : viewer.environments;
   const environment =
     life.environment && nameable.includes(life.environment) ? life.environment : random.pick(nameable);
-  const isNameable = isLimited(viewer) || lives.every((each) => each.id !== life.id || sees(viewer, each));
+  // A lookup by id also shows such a caller the claims of all further environments on the service.
+  const isNameable =
+    isLimited(viewer) || lives.every((each) => (each.id !== life.id && each.name !== life.name) || sees(viewer, each));
   const values = {
     status: random.pick(['up', 'unhealthy', 'serving']),
     tag: random.pick([life.colour, life.tag]),
