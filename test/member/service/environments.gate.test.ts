@@ -162,6 +162,7 @@ describe('a token', () => {
     [{ write: ['a', 'b'] }, 7, 'write a, b'],
     [{ backup: false }, 7, 'read'],
     [{ backup: true }, 9, 'backup'],
+    [{ read_services: ['a'] }, 14, 'read services a'],
     [{ write: ['*'], environments: ['staging', 'staging'], backup: true }, 9, 'write * in staging; backup'],
   ])('with %j needs level %i, and is listed as "%s"', async (rights, level, text) => {
     const { tokens } = (await worldWith()).registry;

@@ -47,23 +47,24 @@ test('an open blocking query of Consul gets the result for the new rights, and n
   expect(deleted.status).toBe(403);
 });
 
-test.each(['url', 'gateway'] as const)(
-  'the %s confirms no copy from before a change of what a token sees',
-  async (base) => {
-    const { apis } = cluster;
-    const name = `cached-${base}`;
-    const token = await apis.secured.create(name, { read_services: ['billing'] });
-    const revalidate = async (secret: string, change?: () => Promise<unknown>) => {
-      const { etag } = (await ask(apis[base], secret, ['GET', '/services'])).headers;
-      await change?.();
-      return (await ask(apis[base], secret, ['GET', '/services'], { 'if-none-match': etag })).status;
-    };
-    expect(await revalidate('all-services')).toBe(304);
-    expect(await revalidate(token)).toBe(304);
-    expect(await revalidate(token, () => update(name, { read_services: ['none'] }))).toBe(200);
+test.each([
+  ['url', '/services'],
+  ['gateway', '/services'],
+  ['gateway', '/sd/prometheus'],
+] as const)('the %s confirms no copy of %s from before a change of what a token sees', async (base, path) => {
+  const { apis } = cluster;
+  const name = `cached-${base}${path.replaceAll('/', '-')}`;
+  const token = await apis.secured.create(name, { read_services: ['billing'] });
+  const revalidate = async (secret: string, change?: () => Promise<unknown>) => {
+    const { etag } = (await ask(apis[base], secret, ['GET', path])).headers;
+    await change?.();
+    return (await ask(apis[base], secret, ['GET', path], { 'if-none-match': etag })).status;
+  };
+  expect(await revalidate('all-services')).toBe(304);
+  expect(await revalidate(token)).toBe(304);
+  expect(await revalidate(token, () => update(name, { read_services: ['none'] }))).toBe(200);
 
-    const unlimited = await apis.secured.create(`${name}-qa`, { write: ['web'], environments: ['staging-qa'] });
-    expect(await revalidate(unlimited)).toBe(304);
-    expect(await revalidate(unlimited, () => update(`${name}-qa`, { environments: ['staging-eu'] }))).toBe(200);
-  },
-);
+  const unlimited = await apis.secured.create(`${name}-qa`, { write: ['web'], environments: ['staging-qa'] });
+  expect(await revalidate(unlimited)).toBe(304);
+  expect(await revalidate(unlimited, () => update(`${name}-qa`, { environments: ['staging-eu'] }))).toBe(200);
+});
