@@ -101,7 +101,8 @@ export class InstanceSearch {
   /** Only a search that would otherwise visit much of the catalog gets a count that follows the changes. */
   #countOf(filter: VisibleFilter): MatchCount | undefined {
     const { services, instance_id, name: prefix = '' } = filter;
-    if (services !== undefined || instance_id !== undefined) return undefined;
+    // A search for whole services tests no row. Its filter can lack the region of the rows, so a test would refuse them.
+    if (services !== undefined || instance_id !== undefined || takesWholeServices(filter)) return undefined;
     const { names, size } = this.#catalog;
     const named = lowerBound(names, `${prefix}~`) - lowerBound(names, prefix);
     if (named < minCountedShare * names.length || this.#fewCandidates(filter, minCountedShare * size)) return undefined;
