@@ -7,6 +7,7 @@ import { baseOf, isFurther } from '../../../shared/replicated/environment-names.
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { claimsFor, keepsClaim, type ReachFacts, reachFor } from '../reach.ts';
 import { environmentOfVerdict } from '../subject.ts';
+import type { Records } from '../verdict/index.ts';
 import { reachedTallies, tallying } from '../verdict/tally.ts';
 
 /** @param caller is `undefined` for a caller without an environment */
@@ -33,11 +34,13 @@ const crossingAdvice =
  * Returns the sentences for a service that is missing or has stopped in the environment of a verdict, although it runs in
  * another one. DNS and Consul's API give only an empty result, so their users learn the cause and the fix from the reports.
  */
-export function* describingAbsence(facts: ReachFacts, service: string, verdict: EnvironmentVerdict): Sliced<string[]> {
+export function* describingAbsence(facts: Records, service: string, verdict: EnvironmentVerdict): Sliced<string[]> {
   const { state } = verdict;
   if (state !== 'missing' && state !== 'stopped') return [];
   const isClaimed = environmentOfVerdict(verdict) === 'production' && keepsClaim(facts, service, 'production');
   if (state === 'stopped' && !isClaimed) return [];
+  // The claim concerns callers without an environment, and a report on production must not depend on what runs elsewhere.
+  if (isClaimed && facts.environment) return [];
   const text = yield* describingBoundary(facts, service, isClaimed ? undefined : namedEnvironmentOf(verdict));
   if (!text) return [];
   return isClaimed ? [text] : [text, crossingAdvice];
