@@ -13,13 +13,13 @@ import { printable } from '../../shared/base/text/printable.ts';
 import { nativeTagsOf } from '../../shared/model/consul/native-fields.ts';
 import { nativeId } from '../../shared/model/consul/native-names.ts';
 import { type Endpoint, endpointsOf } from '../../shared/replicated/endpoints.ts';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
 import { parallelReads } from '../../sync/consul/consul-reads.ts';
 import type { DoctorCheck } from './checks.ts';
 import { forEachInstance } from './instance-pages.ts';
 import type { StatusView } from './member-views.ts';
+import { awaitsUpgrade } from './upgrade-checks.ts';
 
 const maxNamed = 20;
 
@@ -39,7 +39,7 @@ const hashOfId = /-[\da-f]{12}$/;
 
 /** Returns no finding for a cluster that has been upgraded. */
 export async function updateChecks(asked: StatusView, api: ConsulApi): Promise<DoctorCheck[]> {
-  if (capabilitiesAt(asked.status?.feature_level ?? 0).keptClaims) return [];
+  if (!awaitsUpgrade(asked)) return [];
   const warning = (text: string): DoctorCheck[] => [{ check: 'upgrade', result: 'warning', details: printable(text) }];
   try {
     const byService = new Map<string, InstanceRecord[]>();

@@ -97,11 +97,15 @@ function addTo<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): 
   sets.set(key, (sets.get(key) ?? new Set<Value>()).add(value));
 }
 
+/** Only a cluster of 0.8.0 has the first capability without the second, until its last member has been upgraded. */
+export function awaitsUpgrade({ status }: StatusView): boolean {
+  const { yieldingPreviews, keptClaims } = capabilitiesAt(status?.feature_level ?? 0);
+  return yieldingPreviews && !keptClaims;
+}
+
 /** Returns no finding for a cluster that has been upgraded, or that has only one environment. */
 export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<DoctorCheck[]> {
-  // Only a cluster of 0.8.0 has the first capability without the second, until its last member has been upgraded.
-  const { yieldingPreviews, keptClaims } = capabilitiesAt(asked.status?.feature_level ?? 0);
-  if (!yieldingPreviews || keptClaims) return [];
+  if (!awaitsUpgrade(asked)) return [];
   try {
     const fleet = new Fleet();
     const { isFiltered } = await forEachInstance(asked, (record) => fleet.add(record));
