@@ -28,7 +28,9 @@ describeInBrowser('the action of a problem', () => {
     ]);
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
-    expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(/^ledger missing\s+Breaks billing\./);
+    expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
+      /^ledger missing\s+The service 'ledger' has instances in staging,.*Breaks billing\./s,
+    );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
     await page.locator('.why', { hasText: /ledger.* missing/ }).waitFor();
