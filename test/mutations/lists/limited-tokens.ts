@@ -10,7 +10,7 @@ export const limitedTokenMutations: readonly Mutation[] = [
     file: 'src/state/registry/token-codecs.ts',
     search: 'if (read_services) return levelFor.limitedReaders;',
     replacement: '',
-    caughtBy: [{ test: 'test/member/service/environments.gate.test.ts', named: 'needs level 14' }],
+    caughtBy: [{ test: 'test/member/service/environments.gate.test.ts', named: 'needs level' }],
   },
   {
     problem: null,
