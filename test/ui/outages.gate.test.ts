@@ -131,6 +131,8 @@ describeInBrowser('a page that stays open', () => {
     try {
       await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
       await using page = await openUi(cluster.url(0), { path: '/timeline' });
+      // The details begin with the latest change, which can be a later one than this registration.
+      await page.locator('.change').getByText('billing-1').hover();
       await page.locator('.change-details').getByRole('link', { name: 'billing-1' }).waitFor();
       await page.getByRole('button', { name: 'Pause' }).click();
       await cluster.kill(0);
