@@ -149,6 +149,8 @@ export function startPythonCallers(): AskPython {
   child.stderr.on('data', (text) => {
     errors = (errors + text).slice(-4_000);
   });
+  // After a failed test, other readers still ask. The end of the output reports that Python has gone.
+  child.stdin.on('error', () => {});
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   return async (question) => {
     child.stdin.write(`${JSON.stringify(question)}\n`);

@@ -39,7 +39,10 @@ export function brokenRosterInvariants(state: ProjectedState): string[] {
   for (const [name, claims] of state.rosters.claims.kept) {
     const claim = claims.get('production');
     const hasRoster = state.rosters.of(name).some(({ environment }) => environment === 'production');
-    assert(!claim || hasRoster || claim.untilMs !== undefined, "Production's claim has a roster or an end", name);
+    const headers = [...(state.catalog.service(name)?.headers() ?? [])];
+    const hasInstance = headers.some((each) => placedOf(each.registration, each).claimsProduction);
+    const canEnd = hasRoster || hasInstance || claim?.untilMs !== undefined;
+    assert(!claim || canEnd, "Production's claim has a roster, an instance or an end", name);
   }
   return broken;
 }

@@ -48,4 +48,5 @@ function hasRunBeside(own: Roster, other: Roster, atMs: number): boolean {
 /** A plain name would find the instances of this roster if production had no claim. */
 const isRival = (roster: Roster): boolean => !isOfProduction(roster) && isStandard(roster.environment);
 
-const runs = ({ serving, vacancies }: Roster): boolean => serving > 0 || vacancies.newest()?.of.fate === 'drained';
+const runs = ({ serving, vacancies, notes }: Roster): boolean =>
+  serving > 0 || vacancies.newest()?.of.fate === 'drained' || notes.newest()?.of.fate === 'drained';

@@ -2,7 +2,8 @@
  * An environment claims a service while it has an instance of it, which the catalog shows. This file keeps the claims that
  * outlast their instances, so that an outage moves no calls to another environment (docs/environments-reference.md):
  *
- * - Production keeps its claim from the moment that `claim-rules.ts` names, for as long as it has a roster.
+ * - Production keeps its claim from the moment that `claim-rules.ts` names, for as long as it has a roster or an instance.
+ *   If its last instance leaves no vacancy, the claim lasts at least as long as a vacancy would.
  * - A preview keeps its claim for an hour if its last instance has crashed or expired.
  * - `expect` with the number 0 ends either claim.
  *
@@ -10,6 +11,7 @@
  * environment has no such change. Everything depends on the log alone, so all members agree.
  */
 
+import { isServing } from '../../shared/replicated/conditions.ts';
 import { isPreview } from '../../shared/replicated/environment-names.ts';
 import type { EventHeader, InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
@@ -37,18 +39,21 @@ export class KeptClaims {
   readonly #changes = new ClaimTable<ClaimChange>();
   /** The claims that do not depend on a listed instance, by service and environment. */
   readonly kept = this.#kept.byService;
-  /** The claims of the previews that have lost their last instance of a service. Only these claims have an end. */
-  readonly ofPreviews = this.#kept.timed;
   readonly changes = this.#changes.byService;
   readonly #changedServices = new Set<string>();
   readonly #host: ProjectionHost;
   readonly #rostersOf: (service: string) => readonly Roster[];
-  /** No claim ends after this time. */
-  #latestEndMs = 0;
+  /** No claim that has an end was given it after this time. */
+  #latestStartMs = 0;
 
   constructor(host: ProjectionHost, rostersOf: (service: string) => readonly Roster[]) {
     this.#host = host;
     this.#rostersOf = rostersOf;
+  }
+
+  /** The claims of the previews that have lost their last instance of a service. */
+  get ofPreviews(): readonly KeptClaim[] {
+    return [...this.#kept.timed].filter(({ environment }) => isPreview(environment));
   }
 
   get digest(): number {
@@ -77,12 +82,32 @@ export class KeptClaims {
       const wasLast = hasLeft && !this.#host.catalog.service(name)?.sizeIn(environment);
       if (wasLast && isLoss(event)) this.#keep(name, environment, atMs + lapseMs);
       else this.#kept.delete(name, environment);
-    } else if (!this.#isKeptWithRoster(name)) {
+    } else if (!this.#kept.get(name, 'production')) {
       const departure = hasLeft && environment === 'production' ? (isLoss(event) ? 'lost' : 'stopped') : undefined;
       if (earnsClaim(this.#rostersOf(name), atMs, departure)) this.#keep(name, 'production');
     }
-    for (const claimant of changedClaimants(header, this.#host.catalog))
+    for (const claimant of changedClaimants(header, this.#host.catalog)) {
+      if (claimant === 'production') this.#outlastReplaced(header);
       this.#noteChange(name, claimant, header.revision);
+    }
+  }
+
+  /**
+   * A drained instance gives its vacancy to its replacement. If it stays longer than that replacement, the roster does not
+   * remember its departure, so the claim gets an end of its own.
+   */
+  #outlastReplaced({ instance, previous, atMs }: EventHeader): void {
+    const { name, id } = instance.registration;
+    const [claim, roster] = [this.#kept.get(name, 'production'), this.#rostersOf(name).find(isOfProduction)];
+    if (!claim || this.#hasClaimingInstance(name) || isServing(previous) || roster?.vacancies.get(id)) return;
+    // Without a roster, nothing shows that the service has run only briefly.
+    const keptMs = roster?.isLongRunning === false ? lapseMs : memoryMs;
+    this.#keep(name, 'production', Math.max(claim.untilMs ?? 0, atMs + keptMs));
+  }
+
+  #hasClaimingInstance(service: string): boolean {
+    const listed = this.#host.catalog.service(service);
+    return sizeOfGroup(listed, 'production') + sizeOfGroup(listed, 'unlabelled') > 0;
   }
 
   /** Takes the event of a copy. A copy claims only while it is listed, and only for the lookups that read its region. */
@@ -104,12 +129,17 @@ export class KeptClaims {
 
   #add(claim: KeptClaim): void {
     this.#kept.set(claim);
-    this.#latestEndMs = Math.max(this.#latestEndMs, claim.untilMs ?? 0);
+    this.#latestStartMs = Math.max(this.#latestStartMs, earliestStartOf(claim));
   }
 
   /** Ends a kept claim, if there is one. */
   end(service: string, environment: Environment): void {
     if (this.#kept.delete(service, environment)) this.#noteEnd(service, environment);
+  }
+
+  /** Call this when production's roster of a service has nothing left to remember. */
+  rosterEnded(service: string): void {
+    if (this.#isKeptWithRoster(service) && !this.#hasClaimingInstance(service)) this.end(service, 'production');
   }
 
   /** Call this when the rosters of a service were replaced. A claim that has lost its roster in that way gets an hour. */
@@ -121,15 +151,22 @@ export class KeptClaims {
   /** Call this before the events of each new time. */
   pass(nowMs: number): void {
     // An end far in the future came from a leader whose clock was ahead, and must not last until then.
-    const latestMs = nowMs + 2 * lapseMs;
-    if (this.#latestEndMs > latestMs) {
-      this.#latestEndMs = latestMs;
-      for (const { service, environment, untilMs = 0 } of [...this.#kept.timed])
-        if (untilMs > latestMs) this.#keep(service, environment, nowMs + lapseMs);
+    const latestMs = nowMs + lapseMs;
+    if (this.#latestStartMs > latestMs) {
+      this.#latestStartMs = latestMs;
+      for (const claim of [...this.#kept.timed])
+        if (earliestStartOf(claim) > latestMs) this.#keep(claim.service, claim.environment, nowMs + longestMsOf(claim));
     }
-    if (this.#kept.isDue(nowMs))
-      for (const { service, environment } of this.#kept.takeEnded(nowMs)) this.#noteEnd(service, environment);
+    if (this.#kept.isDue(nowMs)) for (const claim of this.#kept.takeEnded(nowMs)) this.#timeUp(claim);
     if (this.#changes.isDue(nowMs)) this.#changes.takeEnded(nowMs);
+  }
+
+  #timeUp({ service, environment }: KeptClaim): void {
+    const continues =
+      environment === 'production' &&
+      (this.#rostersOf(service).some(isOfProduction) || this.#hasClaimingInstance(service));
+    if (continues) this.#keep(service, environment);
+    else this.#noteEnd(service, environment);
   }
 
   #noteEnd(service: string, environment: Environment): void {
@@ -191,11 +228,14 @@ export class KeptClaims {
 
   /** Derives production's claim from rosters that came without the lines of claims. */
   deriveFromRosters(service: string): void {
-    if (this.#isKeptWithRoster(service) || !hasEarnedClaim(this.#rostersOf(service))) return;
+    if (this.#kept.get(service, 'production') || !hasEarnedClaim(this.#rostersOf(service))) return;
     this.#keep(service, 'production');
     this.#changedServices.add(service);
   }
 }
+
+const longestMsOf = ({ environment }: KeptClaim): number => (environment === 'production' ? memoryMs : lapseMs);
+const earliestStartOf = (claim: KeptClaim): number => (claim.untilMs ?? 0) - longestMsOf(claim);
 
 /** The instances of one group begin a claim with the first of them, and end it with the last. */
 type Group = Environment | 'unlabelled';

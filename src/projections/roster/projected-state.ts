@@ -58,7 +58,7 @@ class RosterProjection extends Rosters implements Projection {
     super(listedOf, guard, (service) => catalog.service(service)?.allServing());
     this.claims = new KeptClaims(host, (service) => this.of(service));
     this.keepsDependencies = () => position.has.lostDependencies;
-    this.ended = (roster) => isOfProduction(roster) && this.claims.end(roster.service, roster.environment);
+    this.ended = (roster) => isOfProduction(roster) && this.claims.rosterEnded(roster.service);
     this.#listedOf = listedOf;
     this.#host = host;
   }

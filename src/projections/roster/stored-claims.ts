@@ -4,7 +4,7 @@ import { isEnvironment } from '../../shared/replicated/environment-names.ts';
 import type { ProjectionLine } from '../../state/registry/projection.ts';
 import type { ClaimEntry } from './claim-table.ts';
 
-/** A claim without `untilMs` is production's, and lasts as long as production's roster. */
+/** A claim without `untilMs` is production's, and lasts as long as production has a roster or an instance. */
 export interface KeptClaim extends ClaimEntry {
   readonly claim: 'kept';
 }

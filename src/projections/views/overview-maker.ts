@@ -120,7 +120,7 @@ function listDoubtful(
     [...census.neededElsewhere],
     // An environment that all instances have left for another one looks like a finished job.
     [...rosters.unsettledServices()].filter((name) => catalog.has(name)),
-    Array.from(rosters.claims.ofPreviews, ({ service }) => service),
+    rosters.claims.ofPreviews.map(({ service }) => service),
     reported,
   ]);
 }

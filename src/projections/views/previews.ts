@@ -45,7 +45,7 @@ export function* listingPreviews(
   const outside: ServiceNode[] = [];
   const candidates = wanted ?? (catalog.hasFurtherEnvironments ? (yield* takingCensus(catalog)).inPreviews : []);
   const running = [...candidates].filter((name) => catalog.service(name)?.environments.some(isPreview));
-  const lost = [...records.rosters.claims.ofPreviews].filter(({ service }) => wanted?.has(service) ?? true);
+  const lost = records.rosters.claims.ofPreviews.filter(({ service }) => wanted?.has(service) ?? true);
   for (const name of new Set([...running, ...lost.map(({ service }) => service)])) {
     const service = beyondPreviews(catalog.service(name));
     if (service) outside.push(service.nodeOutsidePreviews());

@@ -40,6 +40,9 @@ const beside = 'start live, start test staging';
 const labelled = 'start live production';
 const outage = `${labelled}, start test staging, stop live`;
 const longOutage = `${labelled}, start test staging, wait ${hour}, stop live`;
+/** The instance `live` stays drained. Its replacement has taken its place in the roster, and has left again. */
+const replaced = (servedSeconds: number) =>
+  `${beside}, wait ${servedSeconds}, drain live, start next, wait 1, stop next, wait ${8 * day}`;
 const crashed = `start own ${preview}, crash own`;
 
 const cases: [sentence: string, script: string, claims: string][] = [
@@ -86,6 +89,33 @@ const cases: [sentence: string, script: string, claims: string][] = [
   ['the claim of a long run ends after seven days', `${longOutage}, wait ${7 * day}`, 'staging'],
   ['a kept claim survives a restart of the cluster', `${outage}, restart`, 'production staging'],
   ['an ended claim must be earned again', `${outage}, wait ${hour}, start live, crash live`, 'staging'],
+
+  ['a replaced instance leaves a claim', `${replaced(10 * minute)}, stop live, wait ${hour - 1}`, 'production staging'],
+  ['that claim ends after an hour', `${replaced(10 * minute)}, stop live, wait ${hour}`, 'staging'],
+  ['it lasts seven days after a long run', `${replaced(hour)}, stop live, wait ${7 * day - 1}`, 'production staging'],
+  ['it then ends too', `${replaced(hour)}, stop live, wait ${7 * day}`, 'staging'],
+  ['a replaced instance leaves it by failing', `${replaced(hour)}, fail live, wait ${day}`, 'production staging'],
+  [
+    'it outlasts a roster that has ended',
+    `${replaced(hour)}, expect 1 production, wait ${8 * day}, stop live`,
+    'production staging',
+  ],
+  [
+    'a later instance takes that claim over',
+    `${replaced(10 * minute)}, stop live, wait ${hour - 2}, start third, wait 3, stop third, wait ${hour - 1}`,
+    'production staging',
+  ],
+  [
+    'a replaced instance earns a claim beside a later staging',
+    `start live, drain live, start next, stop next, wait ${hour}, start test staging, wait ${10 * minute}, stop live`,
+    'production staging',
+  ],
+  ['expect 0 ends the claim of a replaced instance', `${replaced(hour)}, stop live, expect 0 production`, 'staging'],
+  [
+    'a drain and a stop after expect 0 leave no claim',
+    `${labelled}, start test staging, wait ${hour}, expect 0 production, drain live, wait 5, stop live`,
+    'staging',
+  ],
 
   ['a preview keeps its claim after a crash', `${crashed}, wait ${hour - 1}`, preview],
   ['a preview keeps its claim after an expiry', `start own ${preview}, expire own`, preview],
@@ -210,6 +240,18 @@ test("a preview's claim from a clock that was ahead ends an hour after the clock
   stage.wallMs -= 300 * day * 1_000;
   expect(claimsIn(play(`wait 0, wait ${hour - 1}`, stage).state)).toEqual([preview]);
   expect(claimsIn(play('wait 1', stage).state)).toEqual([]);
+});
+
+test("production's claim from a clock that was ahead ends seven days after the clock has returned", () => {
+  const stage = play(`wait ${300 * day}, ${replaced(hour)}, stop live, wait 1`);
+  stage.wallMs -= 300 * day * 1_000;
+  expect(claimsIn(play(`wait 0, wait ${7 * day - 1}`, stage).state)).toEqual(['production', 'staging']);
+  expect(claimsIn(play('wait 1', stage).state)).toEqual(['staging']);
+});
+
+test('production is never among the previews that have lost an instance', () => {
+  const { claims } = play(`${replaced(hour)}, stop live, ${crashed}`).state.rosters;
+  expect(claims.ofPreviews.map(({ environment }) => environment)).toEqual([preview]);
 });
 
 test('too many crashed previews lose the oldest claims, and production loses none', () => {
