@@ -48,8 +48,8 @@ const patterns: readonly RegExp[] = [
   /(\b(?:authorization: ?(?:bearer|basic|token) |x-[\w-]{0,64}(?:key|token): ))[^\s"']+/,
 ].map(({ source }) => new RegExp(source, 'gi'));
 
-/** A variable such as `$TOKEN` or `<password>` only tells a caller where its own secret belongs. */
-const placeholder = /^["']?(?:\$[A-Z_]+|\$\(.*|\$\{\w+\}|\{[A-Za-z_]+\}|<[\w -]+>|\.{3}|…)["']?$/;
+/** A variable such as `$TOKEN`, `TOKEN` or `<password>` only tells a caller where its own secret belongs. */
+const placeholder = /^["']?(?:\$[A-Z_]+|TOKEN|\$\(.*|\$\{\w+\}|\{[A-Za-z_]+\}|<[\w -]+>|\.{3}|…)["']?$/;
 
 /** A switch or the name of a method is a setting that callers need, as in `use_token=false` or `auth=kerberos`. */
 const setting =

@@ -48,6 +48,7 @@ test.each([
   'npx -y @scope/server@1.2 --no-password shop --key db.pem',
   'API_KEY=$API_KEY server --token <token>',
   'Pass --token or set MANIFEST_TOKEN=$(cat file).',
+  'Send the header "Authorization: Bearer TOKEN".',
   'invalid token: expired',
   'tool (hidden)',
 ])('leaves %s as it is', (text) => {
