@@ -310,7 +310,7 @@ export const getPrometheusTargets = {
   path: '/sd/prometheus',
   prefixes: ['/v1'],
   summary: 'List targets for Prometheus',
-  description: `Use this URL in http_sd_configs. Each instance with a REST interface is a target. Its labels are __meta_manifest_service, _instance_id, _version, _status, _environment, _region, _owner, _datacenter (only for the copy of an instance in another region), _tags (with a comma before and after each tag) and _metadata_KEY (characters other than letters, digits and _ become _). To change the scheme and path of the metrics, set ${scrapeKeys.scheme} and ${scrapeKeys.path} in the metadata. If the registry cannot confirm the list, it responds with a stale read. With consistency=linearizable it responds with 503 instead, and Prometheus keeps its targets.`,
+  description: `Use this URL in http_sd_configs. Each instance with a REST interface is a target. Its labels are __meta_manifest_service, _instance_id, _version, _status, _environment, _region, _owner, _datacenter (only for the copy of an instance in another region), _leader (only for the leader of a service), _tags (with a comma before and after each tag) and _metadata_KEY (characters other than letters, digits and _ become _). To change the scheme and path of the metrics, set ${scrapeKeys.scheme} and ${scrapeKeys.path} in the metadata. If the registry cannot confirm the list, it responds with a stale read. With consistency=linearizable it responds with 503 instead, and Prometheus keeps its targets.`,
   query: [...instanceFilters, ...serviceFilters, 'consistency'],
   responses: readResponses('The targets.', 'PrometheusTargets', lookupHeaders),
   errors: ['not_found'],
