@@ -16,13 +16,20 @@ export async function findNode(
   const isWanted = (each: InstanceRecord) =>
     isNodeInstance(each) && nodeNameOf(each)?.toLowerCase() === node.toLowerCase();
   const exact = (await client.list({ metadata: { [nodeKey]: node } }, options)).find(isWanted);
-  if (exact) return exact;
+  return exact ?? (await listNodes(client, options)).find(isWanted);
+}
+
+/** Returns the instances that stand for the nodes that the token sees. */
+export async function listNodes(
+  client: Pick<DrainClient, 'list'>,
+  options?: ReadRequestOptions,
+): Promise<readonly InstanceRecord[]> {
   const nodes = await client.list({ services: [agentService] }, options).catch((error: unknown) => {
     // The token of a node may read its own node, but not the service of all nodes.
     if (hasCode(error, 'forbidden')) return client.list({}, options);
     throw error;
   });
-  return nodes.find(isWanted);
+  return nodes.filter(isNodeInstance);
 }
 
 /** Returns all instances of each service that has an address at one of the hosts. The list can have further services. */

@@ -12,6 +12,7 @@ import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { judgeMinimum } from './minimum.ts';
 import { NodePurposes } from './node-purposes.ts';
 import { findNode } from './node-reads.ts';
+import { guardPods } from './pods.ts';
 import { Proof } from './proof.ts';
 import { downText, proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
@@ -94,6 +95,7 @@ export class NodeTarget implements RestartTarget {
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
     if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request, this.#restart);
+    await guardPods(client, this.#node, request, this.#restart);
     const records = await this.#read();
     if (this.#claim === 'nothing') this.#before = records;
     this.#minimumGaps = await this.#purposes.guardTurn(records);
@@ -176,8 +178,9 @@ export class NodeTarget implements RestartTarget {
 
   async confirmTurn(): Promise<void> {
     await this.#purposes.guardCommand(await this.#read());
-    const { force, min_up } = this.#restart.request;
-    if (!force && this.#before.some(({ draining }) => draining)) await this.run.confirm(min_up);
+    const { client, request } = this.#restart;
+    await guardPods(client, this.#node, request, this.#restart);
+    if (!request.force && this.#before.some(({ draining }) => draining)) await this.run.confirm(request.min_up);
   }
 
   async takeBack(): Promise<boolean> {

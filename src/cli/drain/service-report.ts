@@ -46,6 +46,12 @@ async function readLatestRemovals(name: string, { client, stopped }: TargetConte
   return removals.filter((each, at) => removals.findIndex(({ record }) => record.id === each.record.id) === at);
 }
 
+/** Returns the instances that have left a service so recently that a restart may still bring them back. */
+export async function readRecentRemovals(name: string, context: TargetContext): Promise<readonly PastChange[]> {
+  const removals = await readLatestRemovals(name, context);
+  return removals.filter(({ at }) => context.wallMs() - Date.parse(at) < defaultDueMs);
+}
+
 /** Returns the vacancies of the removed instances that have failed or left in a restart, and that nothing has replaced. */
 function listLosses(verdicts: readonly EnvironmentVerdict[]): readonly VacancyGroup[] {
   // An instance that leaves during any other drain leaves a planned vacancy.
@@ -74,7 +80,7 @@ export async function findLostInstances(
   listed: readonly InstanceRecord[],
   context: TargetContext,
 ): Promise<readonly InstanceRecord[]> {
-  const { client, wallMs, stopped: signal } = context;
+  const { client, stopped: signal } = context;
   const [summary] = await client.catalog({ services: [own.name] }, { signal }).catch(unlessUnreadable);
   if (summary) {
     const groups = listLosses(verdictsFor(own, summary));
@@ -87,8 +93,8 @@ export async function findLostInstances(
     return [...known, ...unknown.map((id) => ({ ...own, id, interfaces: {}, metadata }))];
   }
   // Without a verdict, only the time tells a restart or a failure from a service that has become smaller.
-  const removals = (await readLatestRemovals(own.name, context)).filter(
-    ({ type, at, record }) => (record.draining || type === 'expired') && wallMs() - Date.parse(at) < defaultDueMs,
+  const removals = (await readRecentRemovals(own.name, context)).filter(
+    ({ type, record }) => record.draining || type === 'expired',
   );
   return removals.map(recordOf).filter(({ id }) => !listed.some((each) => each.id === id));
 }

@@ -3,6 +3,7 @@
 import semver from 'semver';
 import { sharedKey } from '../../shared/model/selector/reach.ts';
 import { longName } from '../../shared/replicated/environment-names.ts';
+import { podNodeKey } from '../../shared/replicated/nodes/nodes.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
 import type { Omissions, SourceInstance } from '../../shared/replicated/sources/sources.ts';
 import { maxIdCharacters } from '../../shared/replicated/validation/registration-schemas.ts';
@@ -28,6 +29,7 @@ interface Target extends Health {
   readonly host: string;
   readonly ports: readonly Port[];
   readonly zone?: string | undefined;
+  readonly node?: string | undefined;
   /** Only a pod has this field. */
   readonly pod?: { readonly uid: string | undefined; readonly version: string } | undefined;
 }
@@ -117,6 +119,7 @@ class InstanceCollector {
       metadata: {
         kubernetes_namespace: namespace,
         kubernetes_service: service.metadata.name,
+        ...(target.node && { [podNodeKey]: target.node }),
         ...(target.zone && { zone: target.zone }),
         ...(environment && { environment }),
         ...(given[labels.shared] === 'true' && { [sharedKey]: true }),
@@ -229,7 +232,7 @@ function podsOf(service: Service, slices: readonly EndpointSlice[]): Target[] {
       if ((families.get(name) ?? addressType) !== addressType) continue;
       families.set(name, addressType);
       const pod = endpoint.targetRef && { uid: endpoint.targetRef.uid, version };
-      const target = { name, host, pod, ports, zone: endpoint.zone, ...healthOf(endpoint) };
+      const target = { name, host, pod, ports, zone: endpoint.zone, node: endpoint.nodeName, ...healthOf(endpoint) };
       const known = pods.get(`${name} ${numbers}`);
       if (!known || rankOf(target) < rankOf(known)) pods.set(`${name} ${numbers}`, target);
     }

@@ -61,6 +61,7 @@ export interface SliceEndpoint {
   readonly addresses: readonly string[];
   readonly conditions?: { readonly ready?: boolean; readonly serving?: boolean; readonly terminating?: boolean };
   readonly targetRef?: { readonly name?: string; readonly uid?: string };
+  readonly nodeName?: string;
   readonly zone?: string;
 }
 

@@ -105,6 +105,6 @@ export class Kubernetes {
     if (terminating) pod.isServing &&= deletedForMs <= syncEveryMs;
     else pod.isServing = probeOnHost(place).result.status !== 'critical' && cutForMs < nodeGraceMs;
     const conditions = { ready: pod.isServing && !terminating, serving: pod.isServing, terminating };
-    return [{ addresses: [address], conditions, targetRef: { name } }];
+    return [{ addresses: [address], conditions, targetRef: { name }, nodeName: place.host }];
   }
 }

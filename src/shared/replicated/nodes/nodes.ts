@@ -19,6 +19,9 @@ export function standsForNodes(service: string | undefined): boolean {
 /** The key of the metadata that has the name of the node, in every instance that a host agent has registered. */
 export const nodeKey = 'manifest_node';
 
+/** The key of the metadata in which the sync with Kubernetes names the node of a pod. */
+export const podNodeKey = 'kubernetes_node';
+
 /** The id of the `ttl` check that the heartbeats of the agent keep passing, in each of its instances. */
 export const agentCheckId = 'serfHealth';
 

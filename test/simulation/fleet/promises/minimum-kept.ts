@@ -32,9 +32,7 @@ export class MinimumKept {
   /** Judges a guarded restart that is about to stop the process of a place. */
   judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed, followsFailedRestart }: Stop): void {
     const { truth, story } = this.#fleet;
-    const { label, workers, health } = place.service;
-    // The registry does not know the node of a pod, so the manual leaves its eviction to Kubernetes.
-    if (isReboot && health === 'pods') return;
+    const { label, workers } = place.service;
     const minUp = !place.service.declaresMinimum && this.#hasHadPeer(place) ? 1 : place.service.minUp;
     this.#stoppedAtMs.set(place, truth.nowMs);
     const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
