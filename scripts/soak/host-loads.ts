@@ -18,6 +18,21 @@ async function expectPassing(url: string, service: string, count: number): Promi
   assert.equal((await send(url, `GET /v1/health/service/${service}?passing`)).body.length, count);
 }
 
+/**
+ * Keeps a host alive for 40 s. Without such hosts, the deaths in the other loads would be a mass silence, in which nothing
+ * expires.
+ */
+export async function livingHosts({ member }: World): Promise<void> {
+  const { id, version, ttl } = newInstance();
+  const instance = { name: 'living', id, version, ttl, interfaces: { REST: `http://${newAddress()}:9` } };
+  await send(member, 'POST /v1/services', instance);
+  for (let heartbeats = 0; heartbeats < 10; heartbeats++) {
+    await setTimeout(1_000 * ttl.heartbeat_interval);
+    await send(member, `PUT ${pathOf(instance)}/heartbeat`);
+  }
+  await send(member, `DELETE ${pathOf(instance)}`);
+}
+
 /** Sends the requests of an agent whose host enrols, drains, reboots and then dies. */
 export async function nodes({ member }: World): Promise<void> {
   const [name, Name, token] = [fresh('node'), fresh('service'), newToken()];

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { briefServices, failingCalls } from './call-loads.ts';
-import { agentLookups, agentServices, containers, drains, externalNodes, nodes } from './host-loads.ts';
+import { agentLookups, agentServices, containers, drains, externalNodes, livingHosts, nodes } from './host-loads.ts';
 import { dnsOverTcp, dnsOverUdp, grpcWatches, longPolls, restWatches, xdsStreams } from './socket-loads.ts';
 import { anyOf, asAdmin, bearer, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
 
@@ -45,6 +45,7 @@ export const loads: readonly Load[] = [
   { perSecond: 0.1, run: sources },
   { perSecond: 0.1, run: metrics },
   { perSecond: 0.25, run: nodes },
+  { perSecond: 0.25, run: livingHosts },
   { perSecond: 0.1, run: externalNodes },
   { perSecond: 0.25, run: drains },
   { perSecond: 0.5, run: containers },
