@@ -47,8 +47,8 @@ export interface MemberReader {
 interface Past extends Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> {
   /** The list has every instance that the history mentions, before and after each change. */
   readonly mentioned: readonly WatchedRecord[];
-  /** This field says whether the history does not reach back to the cut, for example because the member has loaded a snapshot. */
-  readonly hasGap: boolean;
+  /** The history reaches back to this time. That can be after the cut began, for example if the member has loaded a snapshot. */
+  readonly beginsWallMs: number;
 }
 
 /** The value is `null` if the member has not sent its history. */
@@ -97,8 +97,11 @@ export class AwaitedParts {
       return { answer: fresh, isAwaiting: false };
     const nowMs = this.#facilities.monotonicMs();
     const awaited = absent && awaitedOf(absent, freshParts).filter((record) => nowMs < awaitedUntilMs(cut, record));
+    // The history must have the changes that the answer has missed since the cut began.
+    const missedFromWallMs = this.#wallMsAt(Math.max(cut.fromMs, old.confirmedAtMs));
+    const hasGap = absent === null || absent.beginsWallMs > missedFromWallMs;
     // An answer from the disk can be older than the part of the cut that this process has seen.
-    const isComplete = absent !== null && !absent.hasGap && Number.isFinite(old.confirmedAtMs);
+    const isComplete = !hasGap && Number.isFinite(old.confirmedAtMs);
     const isKept = ({ isOf }: Part): boolean =>
       isComplete || absent?.mentioned.some(isOf) ? Boolean(awaited?.some(isOf)) : nowMs < agentsDueAtMs(cut);
     const silent = lostOf(oldParts, freshParts).filter(isKept);
@@ -118,10 +121,14 @@ export class AwaitedParts {
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
     for (const name of asked ? nativeNamesOf(asked.service) : []) search.append('service', name);
     const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
-    const cutWallMs = this.#wallMs() - (this.#facilities.monotonicMs() - cut.fromMs);
+    const cutWallMs = this.#wallMsAt(cut.fromMs);
     search.set('since', new Date(cutWallMs - clockMarginMs).toISOString());
     const read = async () => absentIn(await reader.get(`/v1/history?${search}`, historyBytes), cutWallMs);
     return this.#share(this.#histories, key, read);
+  }
+
+  #wallMsAt(monotonicMs: number): number {
+    return this.#wallMs() - (this.#facilities.monotonicMs() - monotonicMs);
   }
 
   async #choice(target: string, { token = '', get }: MemberReader): Promise<MembersChoice | null> {
@@ -167,7 +174,7 @@ function absentIn(reply: Reply | null, cutWallMs: number): Absent {
     ({ at, reason }) => Date.parse(at) > cutWallMs && readReason(reason)?.kind === 'registry-restarted',
   );
   return {
-    hasGap: Date.parse(searched_back_to) > cutWallMs,
+    beginsWallMs: Date.parse(searched_back_to),
     mentioned: changes.flatMap(({ record, before }) => [record, { ...record, ...before }]),
     silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
     lastResorts: wasDown ? [] : recordsOf(isLastResortAfter),

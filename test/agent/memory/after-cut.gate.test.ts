@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { call } from '../../harness/rest.ts';
 import { queryOf } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, startForwarder } from '../forward/bench.ts';
@@ -81,6 +82,22 @@ test('a history that lacks a part of the cut ends the wait only for the instance
   expect(await seen()).toEqual(new Set(['13']));
   time.nowMs += 15_000;
   expect(await seen()).toEqual(new Set(['3']));
+});
+
+test('a node that was first seen after the cut leaves at once, although the history begins during the cut', async () => {
+  const { real, time, send, cutUntilExpiry } = await start();
+  const { registry } = real.member;
+  await cutUntilExpiry(30_000);
+  const searched_back_to = new Date(1e12 + time.nowMs - 1_000).toISOString();
+  const readHistory = registry.history;
+  vi.spyOn(registry, 'history').mockImplementation(async (query, options) => {
+    const read = await readHistory(query, options);
+    return { ...read, value: { ...read.value, searched_back_to } };
+  });
+  await call(real.url, 'PUT', '/v1/catalog/register', { Node: 'rds', Address: '10.0.0.9' });
+  expect((await send('/v1/catalog/node/rds')).text).toContain('10.0.0.9');
+  await call(real.url, 'PUT', '/v1/catalog/deregister', { Node: 'rds' });
+  expect(JSON.parse((await send('/v1/catalog/node/rds')).text)).toBeNull();
 });
 
 test.each([
