@@ -6,10 +6,9 @@ import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
 import { v8Flags } from './test/harness/v8-flags.ts';
 import { patienceMs } from './test/harness/wait-for.ts';
-import { isLongRun } from './test/long-run.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { renamedEnvironments } from './test/renamed-environments.ts';
-import { background, innerNodes, isolated, onEachNode, onOuterNodes } from './test/suites.ts';
+import { background, isolated } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
@@ -99,16 +98,6 @@ function optionsOf(mode: string) {
         teardownTimeout: backgroundLimitMs,
         projects: [project('background', backgroundOptions, background)],
       };
-    case 'each-node': {
-      const alone = isolated.filter((name) => onEachNode.includes(name));
-      const isInner = innerNodes.includes(Number.parseInt(process.versions.node, 10));
-      const skipped = isInner && !isLongRun ? onOuterNodes : [];
-      // The gate runs the versions side by side, and each further worker must load all modules again.
-      return {
-        maxWorkers: availableParallelism(),
-        projects: [project('unit', unitOptions, onEachNode, [...isolated, ...skipped]), isolatedProject(alone)],
-      };
-    }
     case 'long': {
       // Tests cannot see the mode, because projects do not inherit it.
       const env = { TEST_LONG: 'true' };

@@ -33,7 +33,7 @@ test('the GitHub workflow runs every part', () => {
 });
 
 /** Runs `.ci/run` as if by root, with programs that only record their calls. Calls that contain `failing` fail. */
-function runGate(parameters: readonly string[], { node = 20, failing = 'no call' } = {}) {
+function runGate(parameters: readonly string[], { failing = 'no call' } = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-gate-'));
   const log = join(directory, 'calls');
   const write = (name: string, body: string) =>
@@ -42,7 +42,6 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
     for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3', 'go'])
       write(name, `echo "${name} $*" | tee -a "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
     write('id', 'echo 0');
-    write('node', `echo ${node}`);
     const env = { PATH: `${directory}${delimiter}${process.env.PATH}`, CALLS: log, FAILING: failing };
     const { status, stdout, stderr } = spawnSync(join(project, '.ci/run'), parameters, { env, encoding: 'utf8' });
     return { status, stdout, stderr, calls: existsSync(log) ? readFileSync(log, 'utf8') : '' };
@@ -51,16 +50,16 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
   }
 }
 
-/** The runs of tests among the calls, each as its mode of Vitest or its version of Node.js. */
+/** The runs of tests among the calls, each as its mode of Vitest. */
 const testRunsIn = (calls: string) =>
-  [...calls.matchAll(/^npm (test)$|^npx .* --mode (gate.*|background)$|(node@\d+) .* --mode each-node$/gm)]
-    .map(([, npmTest, mode, node]) => (npmTest ? 'main' : (mode ?? node)))
+  [...calls.matchAll(/^npm (test)$|^npx .* --mode (gate.*|background)$/gm)]
+    .map(([, npmTest, mode]) => (npmTest ? 'main' : mode))
     .sort();
 
 describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
-    [[], ['background', 'gate', 'main', 'node@24', 'node@26']],
-    [['main'], ['background', 'gate --project unit --project isolated', 'main', 'node@24', 'node@26']],
+    [[], ['background', 'gate', 'main']],
+    [['main'], ['background', 'gate --project unit --project isolated', 'main']],
     [['ui'], ['gate test/ui/']],
     [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
@@ -79,20 +78,6 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     for (const text of ['chromium', 'haproxy', 'micromamba', 'npm run test:long']) expect(calls).toContain(text);
   });
 
-  test('runs the network tests on the other versions of Node.js in the long checks, too', () => {
-    expect(testRunsIn(runGate(['long']).calls)).toEqual(['node@22', 'node@24', 'node@26']);
-  });
-
-  test('on Node.js 24 runs the network tests on the other versions', () => {
-    expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual([
-      'background',
-      'gate --project unit --project isolated',
-      'main',
-      'node@20',
-      'node@26',
-    ]);
-  });
-
   test.each([
     'apt-get install',
     'npm ci',
@@ -103,8 +88,6 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'npm test',
     '--mode gate',
     '--mode background',
-    'node@26',
-    'node@24 -- node node_modules/vitest/vitest.mjs run --mode each-node',
   ])('fails if the step with "%s" fails', (failing) => expect(runGate([], { failing }).status).toBe(1));
 
   test.each(['npm test', '--mode gate', '--mode background'])('ends with the output of "%s" if it fails', (failing) => {

@@ -1,7 +1,6 @@
 /**
  * The name of a test file says when it runs: `NAME.test.ts` in `npm test`, `NAME.gate.test.ts` in the gate, and
- * `NAME.long.test.ts` only in the long checks. These lists say which files need a special worker, or further versions of
- * Node.js.
+ * `NAME.long.test.ts` only in the long checks. These lists say which files need a special worker.
  */
 
 /**
@@ -24,7 +23,7 @@ export const isolated: readonly string[] = [
 
 /**
  * The gate runs these beside all other tests, whenever a core is idle. They only compute: they need no build, open no
- * socket, and depend neither on real time nor on the version of Node.js.
+ * socket, and do not depend on real time.
  */
 export const background: readonly string[] = [
   'test/linearizability/random-histories.gate.test.ts',
@@ -42,42 +41,3 @@ export const background: readonly string[] = [
   'test/simulation/simulation.gate.test.ts',
   'test/projections/views/verdict/histories.gate.test.ts',
 ];
-
-/** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
-export const onEachNode: readonly string[] = [
-  'test/shared/listeners/node-internals.gate.test.ts',
-  'test/server/api/admission/socket-queues.gate.test.ts',
-  'test/server/api/admission/stuck-clients.gate.test.ts',
-  'test/server/api/grpc/grpc-clients.gate.test.ts',
-  'test/server/api/grpc/protocol/client-connection.gate.test.ts',
-  'test/server/api/http/fast-path.gate.test.ts',
-  'test/server/api/http/rest-connections.gate.test.ts',
-  'test/server/api/rest/watch.gate.test.ts',
-  'test/shared/base/runtime/young-generation.gate.test.ts',
-  'test/client/calls/calls.gate.test.ts',
-  'test/client/fake-timers.gate.test.ts',
-  'test/client/serve/refusal.gate.test.ts',
-  'test/client/serve/shutdown.gate.test.ts',
-  'test/shared/replicated/stored/logged-registration.gate.test.ts',
-  'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
-  'test/consensus/transport/peer-codec.test.ts',
-  'test/consensus/transport/tls/peer-tls.gate.test.ts',
-];
-
-/**
- * These files of `onEachNode` cost the most. The gate runs them on the oldest and the newest supported version, and the
- * long checks on every version.
- */
-export const onOuterNodes: readonly string[] = [
-  'test/server/api/grpc/grpc-clients.gate.test.ts',
-  'test/server/api/http/fast-path.gate.test.ts',
-  'test/server/api/rest/watch.gate.test.ts',
-  'test/shared/base/runtime/young-generation.gate.test.ts',
-  'test/client/calls/calls.gate.test.ts',
-  'test/consensus/transport/grpc/grpc-transport.gate.test.ts',
-  'test/consensus/transport/peer-codec.test.ts',
-  'test/consensus/transport/tls/peer-tls.gate.test.ts',
-];
-
-/** These supported versions of Node.js are neither the oldest nor the newest. */
-export const innerNodes: readonly number[] = [22, 24];
