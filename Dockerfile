@@ -8,7 +8,7 @@
 # NODE_IMAGE names a Debian image with Node.js and a user with id 1000. With Compose, set the variables MANIFEST_NODE_IMAGE
 # and MANIFEST_NPMRC instead of the two build arguments.
 
-ARG NODE_IMAGE=node:24-bookworm-slim
+ARG NODE_IMAGE=node:26-bookworm-slim
 
 FROM ${NODE_IMAGE} AS packages
 WORKDIR /app
@@ -25,7 +25,7 @@ FROM packages AS build
 LABEL org.opencontainers.image.title="chora-manifest build"
 COPY tsconfig.json tsconfig.build.json ./
 COPY proto ./proto
-COPY scripts/build.ts scripts/bundle.ts scripts/embed-schema.mjs scripts/run-typescript.mjs ./scripts/
+COPY scripts/build.ts scripts/bundle.ts scripts/embed-schema.mjs ./scripts/
 COPY scripts/release ./scripts/release
 COPY bin ./bin
 COPY src ./src

@@ -12,7 +12,7 @@ x-image: &image
   build:
     context: .
     args:
-      NODE_IMAGE: ${MANIFEST_NODE_IMAGE:-node:24-bookworm-slim}
+      NODE_IMAGE: ${MANIFEST_NODE_IMAGE:-node:26-bookworm-slim}
       NPMRC: ${MANIFEST_NPMRC:-}
   init: true
   read_only: true

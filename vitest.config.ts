@@ -125,7 +125,7 @@ export default defineConfig(({ mode }) => ({
   test: {
     maxWorkers: workers(0),
     sequence: { sequencer: LongestFirst },
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     ...optionsOf(mode),
   },
 }));

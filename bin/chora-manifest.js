@@ -5,9 +5,8 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 // Older versions fail later, with errors that do not name the reason.
-const [major, minor] = process.versions.node.split('.').map(Number);
-if (major < 20 || (major === 20 && minor < 19) || major === 21 || (major === 22 && minor < 12)) {
-  console.error(`error: chora-manifest needs Node.js 20.19+, 22.12+ or 24+, and this is ${process.versions.node}`);
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  console.error(`error: chora-manifest needs Node.js 26 or newer, and this is ${process.versions.node}`);
   process.exit(1);
 }
 

@@ -47,7 +47,7 @@ const inAscii = (code: string): string =>
 /**
  * Writes the program and its packages into a few files, because loading hundreds of modules is most of its start.
  * A command loads only the files that it needs.
- * It is CommonJS, whose compiled code Node.js 20 can cache. It is not minified, so that stack traces name functions.
+ * It is CommonJS, whose compiled code `run-compiled.ts` caches. It is not minified, so that stack traces name functions.
  * @returns the path of the first file
  */
 export async function bundle(root: string, entry: string, plugins: Plugin[] = []): Promise<string> {
@@ -67,7 +67,7 @@ export async function bundle(root: string, entry: string, plugins: Plugin[] = []
     ssr: { noExternal: true, external },
     build: {
       ssr: entry,
-      target: 'node20',
+      target: 'node26',
       write: false,
       rolldownOptions: {
         // A comment before each module names its source, for those who follow a stack trace.
@@ -125,7 +125,7 @@ export async function bundleModule(root: string, entry: string, plugins: Plugin[
     ssr: { noExternal: true, external: Object.keys(dependencies) },
     build: {
       ssr: entry,
-      target: 'node20',
+      target: 'node26',
       outDir: directory,
       emptyOutDir: false,
       rolldownOptions: {

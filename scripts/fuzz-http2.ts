@@ -1,6 +1,6 @@
 import { fuzz } from '../test/server/http2/fuzz.ts';
 
-/** Sends random frames to the HTTP/2 server: `node --import ./scripts/run-typescript.mjs scripts/fuzz-http2.ts MILLIONS [SEED]`. */
+/** Sends random frames to the HTTP/2 server: `node scripts/fuzz-http2.ts MILLIONS [SEED]`. */
 const framesPerSeed = 100_000;
 const millions = Number(process.argv[2] ?? 1);
 const firstSeed = Number(process.argv[3] ?? 1);

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { tools } from '../scripts/tools/tools.ts';
 
-const dispatcher = ['--import', './scripts/run-typescript.mjs', 'scripts/tools/main.ts'];
+const dispatcher = ['scripts/tools/main.ts'];
 const run = (...parameters: readonly string[]) =>
   spawnSync(process.execPath, [...dispatcher, ...parameters], { encoding: 'utf8' });
 

@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-latest
     # .ci/run installs Debian's packages, which needs Debian and root. The project's own image has the same versions.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests kill processes, and an init process must collect their orphaned children.
       options: --init --shm-size 1g
     timeout-minutes: 180

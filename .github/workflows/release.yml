@@ -99,8 +99,7 @@ jobs:
     steps:
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
-          # Trusted publishing needs npm 11.5.1 or newer.
-          node-version: ^24.8.0
+          node-version: 26
       - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
         with:
           name: release

@@ -1,5 +1,17 @@
-import { fileURLToPath } from 'node:url';
-import { runnerImport } from 'vite';
+import { writeFileSync } from 'node:fs';
+import { chartOptions, chartOptionsFile } from './chart-options.ts';
+import { generatedPages } from './pages.ts';
+import { findStaleFiles, refresh } from './shapes/generated-files.ts';
 
-// `npm run docs`. It loads the commands, whose `using` declarations run-typescript.mjs cannot translate.
-await runnerImport(fileURLToPath(new URL('write.ts', import.meta.url)), { oxc: { target: 'es2023' } });
+for (const { path, stored, generated } of generatedPages()) {
+  if (stored === generated) continue;
+  writeFileSync(path, generated);
+  process.stdout.write(`${path}\n`);
+}
+
+writeFileSync(chartOptionsFile, chartOptions());
+
+for (const file of findStaleFiles()) {
+  refresh(file);
+  process.stdout.write(`${file.path}\n`);
+}

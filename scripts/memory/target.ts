@@ -130,7 +130,7 @@ export class Target {
   async #fillWithServices(missing: number): Promise<void> {
     const nameOf = (i: number) => (i === 0 ? largeService : `s-${i}`);
     const write = async () => {
-      for (let status = 201; status !== 429; ) {
+      for (let status = 201; status !== 429;) {
         const i = this.#writes++;
         const dependencies = [nameOf(i + 1), ...Array.from({ length: missing }, (_, k) => `m-${i}-${k}`)];
         const body = registration(nameOf(i), 'i-0', {

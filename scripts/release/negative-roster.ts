@@ -1,7 +1,7 @@
 /**
  * Shows how the archive with the roster count -1 was made. Only the release 0.5.0 has that miscount, so name its program:
  *
- *   node --import ./scripts/run-typescript.mjs scripts/release/negative-roster.ts CHECKOUT/bin/chora-manifest.js
+ *   node scripts/release/negative-roster.ts CHECKOUT/bin/chora-manifest.js
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';

@@ -130,9 +130,6 @@ function printSettings(): void {
   const bounds = Object.entries(smallBounds).map(([name, value]) => `${name}=${value}`);
   const allowed = Object.entries(tolerances).map(([name, each]) => `${name} ${100 * each.share} % + ${each.amount}`);
   console.log(`The soak runs for ${runSeconds / 60} minutes, with ${heapOption} ${bounds.join(' ')}.`);
-  if (Buffer.poolSize < 65_536) {
-    console.log('This Node.js has a small buffer pool, which hides most of a leak from it. Prefer Node.js 24.');
-  }
   console.log(`The peaks of the last third may exceed those of the middle third by: ${allowed.join(', ')}.`);
   console.log(`At most ${100 * allowedFailureShare} % of the rounds of each load may fail.`);
 }

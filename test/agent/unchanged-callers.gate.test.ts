@@ -47,13 +47,13 @@ describe('hide_failed', () => {
     for (const [id, status] of Object.entries({ a: 'passing', b: 'passing', c: 'critical' }))
       await register(id, status);
     await put(`${agent}/agent/service/maintenance/b?enable=true`);
-    await expect.poll(listed).toBe('a');
+    await expect.poll(() => listed()).toBe('a');
     const index = (await fetch(`${agent}/health/service/Rate`)).headers.get('x-consul-index');
     const waiting = listed(`?index=${index}`);
     await put(`${agent}/agent/check/fail/service:a`);
     expect(await waiting).toBe('b');
     await put(`${agent}/agent/check/fail/service:b`);
-    await expect.poll(listed).toBe('a,b,c');
+    await expect.poll(() => listed()).toBe('a,b,c');
   });
 
   test('filters a long response that the agent would otherwise compress and stream', async () => {

@@ -8,7 +8,7 @@ const prefaceBytes = 24;
 /** The frames that a client has sent. */
 function framesOf(sent: Buffer): { readonly type: number; readonly length: number }[] {
   const frames: { type: number; length: number }[] = [];
-  for (let at = prefaceBytes; at + frameHeaderBytes <= sent.length; ) {
+  for (let at = prefaceBytes; at + frameHeaderBytes <= sent.length;) {
     const length = sent.readUIntBE(at, 3);
     frames.push({ type: sent[at + 3] ?? 0, length });
     at += frameHeaderBytes + length;
@@ -22,7 +22,7 @@ test('a connection sends no more than the window of the server holds, and the re
   // Says nothing by itself: windows stay at the 65,535 bytes with which HTTP/2 begins.
   const server = createServer((socket) => {
     client = socket;
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       sent = Buffer.concat([sent, chunk]);
     });
     socket.on('error', () => {});

@@ -79,7 +79,7 @@ function following(title: string, choice: Choice, responses: () => AsyncIterable
 }
 
 async function* blockingQueries(url: string, path: string, headers: Headers): AsyncGenerator<unknown> {
-  for (let index = '0'; ; ) {
+  for (let index = '0'; ;) {
     const response = await get(url, `${path}&index=${index}`, headers);
     index = String(response.headers['x-consul-index']);
     yield response.body;

@@ -13,8 +13,7 @@ const unknownsMax = 3;
 
 /** What a reader must find, as far as it is certain without knowing the order of concurrent writes. */
 export type Certainty =
-  | { readonly state: 'listed'; readonly version: string; readonly leaseId: number }
-  | { readonly state: 'absent' };
+  { readonly state: 'listed'; readonly version: string; readonly leaseId: number } | { readonly state: 'absent' };
 
 /** A write under way. */
 export interface WriteToken {

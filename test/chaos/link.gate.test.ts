@@ -14,7 +14,7 @@ class Echo {
       this.sockets.add(socket);
       socket.on('error', () => {});
       socket.on('close', () => this.sockets.delete(socket));
-      socket.on('data', (bytes) => {
+      socket.on('data', (bytes: Buffer) => {
         this.received.push(bytes);
         socket.write(bytes);
       });
@@ -49,7 +49,7 @@ class Caller {
     this.socket = connect(port, '127.0.0.1');
     this.socket.on('error', () => {});
     this.closed = new Promise((resolve) => this.socket.once('close', resolve));
-    this.socket.on('data', (bytes) => {
+    this.socket.on('data', (bytes: Buffer) => {
       this.#chunks.push(bytes);
       this.#woken();
     });

@@ -25,7 +25,7 @@ export interface Step {
 export function* plan(seed: string, faults: readonly Fault[]): Generator<Step, never> {
   const random = new SimulatedRandom(`${seed}/plan`);
   if (faults.length === 0) throw new RangeError('There are no faults to plan with.');
-  for (let number = 1; ; ) {
+  for (let number = 1; ;) {
     for (const fault of random.shuffled(faults)) {
       const fitting = faults.filter(({ name, kind }) => companions.has(name) && kind !== fault.kind);
       const hasCompanion = random.chance(companionChance) && fitting.length > 0 && !fault.comesAlone;

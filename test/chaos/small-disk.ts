@@ -29,7 +29,7 @@ export class SmallDisk {
     const file = openSync(this.#ballast, 'a');
     try {
       // To the last byte: by pieces, then by ever smaller ones.
-      for (let bytes = pieceBytes; bytes >= 1; ) {
+      for (let bytes = pieceBytes; bytes >= 1;) {
         if (!hasRoomFor(file, bytes)) bytes = Math.floor(bytes / 2);
       }
     } finally {

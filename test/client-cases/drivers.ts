@@ -18,16 +18,7 @@ import { waitFor } from '../harness/wait-for.ts';
  * - `choose`: the ids of 200 instances of the service `web`, asked for one after another
  */
 export type Task =
-  | 'list'
-  | 'closed'
-  | 'register'
-  | 'keep'
-  | 'update'
-  | 'several'
-  | 'follow'
-  | 'many'
-  | 'burst'
-  | 'choose';
+  'list' | 'closed' | 'register' | 'keep' | 'update' | 'several' | 'follow' | 'many' | 'burst' | 'choose';
 
 export const clientNames = ['TypeScript', 'Python'] as const;
 export type ClientName = (typeof clientNames)[number];
@@ -45,7 +36,7 @@ const lateWasmOptimization = '--wasm-tiering-budget=1000000000';
 const commands: Readonly<Record<ClientName, readonly string[]>> = {
   TypeScript: bundledDriver
     ? [process.execPath, lateWasmOptimization, bundledDriver]
-    : [process.execPath, '--import', folder('../../scripts/run-typescript.mjs'), typeScriptDriver],
+    : [process.execPath, typeScriptDriver],
   Python: [process.env.PYTHON ?? 'python3', folder('drivers/client.py')],
 };
 

@@ -18,7 +18,7 @@ describe('a gRPC client behind a proxy', () => {
 
   const callsThrough = async (react: (stream: ServerHttp2Stream) => void) => {
     const server = createServer();
-    server.on('stream', (stream) => {
+    server.on('stream', (stream: ServerHttp2Stream) => {
       stream.on('error', () => {});
       react(stream);
     });

@@ -203,7 +203,7 @@ class Pipe {
     this.#to = to;
     this.#surroundings = surroundings;
     this.#drained = drained;
-    from.on('data', (bytes) => this.#take(bytes));
+    from.on('data', (bytes: Buffer) => this.#take(bytes));
     from.on('end', () => this.#take(null));
     to.on('drain', () => this.flow());
   }

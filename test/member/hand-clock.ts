@@ -43,7 +43,7 @@ export class HandClock implements Clock {
 
   /** Lets time go by in steps, and what happens in each of them happen. */
   async pass(durationMs: number, stepMs = 5): Promise<void> {
-    for (const untilMs = this.#nowMs + durationMs; this.#nowMs < untilMs; ) {
+    for (const untilMs = this.#nowMs + durationMs; this.#nowMs < untilMs;) {
       this.#nowMs = Math.min(untilMs, this.#nowMs + stepMs);
       const due = this.#timers.filter(({ atMs }) => atMs <= this.#nowMs).sort((a, b) => a.atMs - b.atMs);
       this.#timers = this.#timers.filter(({ atMs }) => atMs > this.#nowMs);
@@ -64,7 +64,7 @@ export class HandClock implements Clock {
       ended = true;
     };
     work.then(end, end);
-    for (const untilMs = this.#nowMs + limitMs; !ended && this.#nowMs < untilMs; ) await this.pass(5);
+    for (const untilMs = this.#nowMs + limitMs; !ended && this.#nowMs < untilMs;) await this.pass(5);
     if (!ended) throw new Error(`${what} did not end within ${limitMs} ms.`);
     return work;
   }

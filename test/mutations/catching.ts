@@ -51,14 +51,7 @@ async function simulator(
 ): Promise<Finding> {
   const child = await runChild(
     process.execPath,
-    [
-      '--import',
-      './scripts/run-typescript.mjs',
-      'test/mutations/first-failing-seed.ts',
-      String(seeds),
-      String(from),
-      world ?? '',
-    ],
+    ['test/mutations/first-failing-seed.ts', String(seeds), String(from), world ?? ''],
     { cwd, timeoutMs, signal },
   );
   if (child.exitCode !== 0) return broken('the simulator ended', child);

@@ -41,7 +41,7 @@ export default async function setUp(): Promise<void> {
     build: {
       ssr: typeScriptDriver,
       outDir: join(directory, 'driver'),
-      target: 'node20',
+      target: 'node26',
       rolldownOptions: { output: { entryFileNames: 'client.mjs' } },
     },
   });

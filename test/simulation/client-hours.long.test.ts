@@ -5,7 +5,7 @@ import { projectDirectory } from '../harness/python.ts';
 
 test('client caches equal the registry through a quiet hour with failovers and a total loss', async () => {
   // As a program it needs a third less CPU time than with the module loader of Vitest.
-  const command = ['--import', './scripts/run-typescript.mjs', 'scripts/client-hours.ts', '1', '1'];
+  const command = ['scripts/client-hours.ts', '1', '1'];
   const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: projectDirectory });
   const counts = JSON.parse(/^every cache was right (\{.*\})/m.exec(stdout)?.[1] ?? '{}');
   expect(counts).toMatchObject({ totalLosses: 1 });

@@ -86,7 +86,7 @@ export class GrpcConnection {
       : connect(address);
     this.#socket.setNoDelay();
     this.#socket.write(preface());
-    this.#socket.on('data', (chunk) => {
+    this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#read(chunk);
       } catch (error) {
@@ -244,7 +244,7 @@ export class GrpcConnection {
 
   /** Follows the length prefixes, wherever frames cut them. */
   #messages(streamId: number, stream: OpenStream, payload: Buffer): void {
-    for (let at = 0; at < payload.length; ) {
+    for (let at = 0; at < payload.length;) {
       if (stream.expected < 0) {
         // Prefix: a flag and the length in four bytes.
         stream.prefix = stream.received === 0 ? 0 : stream.prefix * 256 + (payload[at] ?? 0);

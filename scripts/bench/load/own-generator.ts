@@ -4,7 +4,6 @@ import { fileURLToPath } from 'node:url';
 import type { LoadPlan, LoadResult, PacedPlan, PacedResult } from './load.ts';
 
 const program = fileURLToPath(new URL('load-process.ts', import.meta.url));
-const runTypescript = new URL('../../run-typescript.mjs', import.meta.url).href;
 
 /** The benchmark's own generators, in a process of their own. The one for gRPC gives every request a message of its own. */
 export class OwnGenerator {
@@ -27,7 +26,7 @@ export class OwnGenerator {
   }
 
   async #ask<Result>(plan: object, measuring: () => void = () => {}): Promise<Result> {
-    this.#child ??= fork(program, { execArgv: ['--import', runTypescript] });
+    this.#child ??= fork(program, { execArgv: [] });
     const child = this.#child;
     const settled = new AbortController();
     child.send(plan);

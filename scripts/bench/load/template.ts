@@ -15,7 +15,7 @@ export interface Template {
  */
 export function templateOf(bytes: Uint8Array, shortestRun = 1): Template {
   const digits: { offset: number; power: number }[] = [];
-  for (let start = bytes.indexOf(placeholder); start >= 0; ) {
+  for (let start = bytes.indexOf(placeholder); start >= 0;) {
     let end = start;
     while (bytes[end] === placeholder) end++;
     if (end - start >= shortestRun) {

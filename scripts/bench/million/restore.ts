@@ -61,7 +61,7 @@ function extended(capture: RegistryCapture, count: number): RegistryCapture {
     };
   });
   let { revision, nextLeaseId } = header;
-  for (let number = servicesCount; number < count; ) {
+  for (let number = servicesCount; number < count;) {
     for (const { first, json } of templates) {
       const registration = registrationFromJson(fillText(json, number++));
       instances.push({ ...first, registration, leaseId: nextLeaseId++, revision: ++revision });

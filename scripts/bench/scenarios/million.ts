@@ -119,7 +119,7 @@ function expectAllRunning(system: ManifestSystem): void {
 /** Returns the metrics of all members as one text. An overloaded member is asked again until it responds. */
 async function metricsOf(stage: Stage, system: ManifestSystem): Promise<string> {
   const of = async (member: number): Promise<string> => {
-    for (const untilMs = performance.now() + startTimeoutMs; performance.now() < untilMs; ) {
+    for (const untilMs = performance.now() + startTimeoutMs; performance.now() < untilMs;) {
       expectAllRunning(system);
       const text = await system.metrics(member).catch(() => '');
       if (text.includes('manifest_raft_term')) return text;

@@ -1,5 +1,4 @@
 import { isObject } from '../../shared/base/is-object.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { parseCheckDefinition, parseService } from '../../shared/consul/definitions.ts';
 import { Fields, invalid } from '../../shared/consul/fields.ts';
 import {
@@ -246,7 +245,7 @@ function validCheckBody(given: Written): Written {
     fields.text('CheckID'),
     fields.text('Name'),
   ).check;
-  if (type === 'http' && !(/^https?:\/\//i.test(target) && parseUrl(target))) {
+  if (type === 'http' && !(/^https?:\/\//i.test(target) && URL.parse(target))) {
     throw invalid('The field http must be a URL such as "http://localhost:8080/health".');
   }
   if (['tcp', 'grpc', 'h2ping'].includes(type) && !/^[^/]+:\d+(\/|$)/.test(target)) {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isIPv4, isIPv6 } from 'node:net';
 import { endianness } from 'node:os';
-import { shortenIpv6 } from '../../shared/base/parse-url.ts';
+import { shortenIpv6 } from '../../shared/base/short-ipv6.ts';
 
 /** Docker and Podman give their bridges these names. Another bridge, such as `br0`, can lead to other machines. */
 const engineBridge = /^(docker0|docker_gwbridge|br-[\da-f]{12}|(cni-)?podman\d+)$/;

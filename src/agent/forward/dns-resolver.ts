@@ -150,7 +150,7 @@ export class DnsResolver {
   async #withAliasesFollowed(first: Records, { type, labels }: Query): Promise<Records> {
     if (type === 'CNAME' || type === 'ANY') return first;
     const followed = [labels.join('.')];
-    for (let records = first; ; ) {
+    for (let records = first; ;) {
       const host = unresolvedHostOf(records)?.toLowerCase();
       if (host === undefined || followed.includes(host) || followed.length > maxFollowedAliases) return records;
       const zone = this.#zoneOf(host);

@@ -2,7 +2,6 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import type { CaSource, ClientTransport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { isLoopbackUrl } from '../../shared/base/loopback.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
@@ -71,7 +70,7 @@ export class MemberPool {
   constructor({ urls, ca, environment, token, facilities, log, onFound, connect }: PoolOptions) {
     const transport: ClientTransport<MemberConnection> = {
       connect: connect ?? ((address) => new MemberConnection(address, ca, facilities, environment)),
-      addressOf: ({ rest_address }) => (parseUrl(rest_address) ? rest_address : ''),
+      addressOf: ({ rest_address }) => (URL.parse(rest_address) ? rest_address : ''),
       isLocal: (address) => isLoopbackUrl(address),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),
     };

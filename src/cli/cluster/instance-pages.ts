@@ -8,7 +8,7 @@ export async function forEachInstance(
   { member, options }: StatusView,
   visit: (record: InstanceRecord) => void,
 ): Promise<{ readonly isFiltered: boolean }> {
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const query = { include_environment: allEnvironments, limit: maxLimit, cursor };
     const { value, filtered } = await member.list(query, options);
     for (const record of value.instances) visit(record);

@@ -4,7 +4,6 @@
  */
 
 import { z } from 'zod';
-import { groupBy } from '../../shared/base/groups.ts';
 import { inParallel } from '../../shared/base/in-parallel.ts';
 import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
@@ -65,7 +64,7 @@ export async function updateChecks(asked: StatusView, api: ConsulApi): Promise<D
 /** The machines of a service can use the same id, so an entry is updated if none of the instances with its id agrees. */
 function updatedAmong(shown: readonly Entry[], records: readonly InstanceRecord[]): Entry[] {
   const stemOf = (id: string) => id.replace(hashOfId, '');
-  const byStem = groupBy(records, ({ id }) => stemOf(id));
+  const byStem = Map.groupBy(records, ({ id }) => stemOf(id));
   return shown.filter((entry) => {
     const alike = byStem.get(stemOf(nativeId('', entry.ServiceID)));
     return alike?.every((record) => differs(entry, record));

@@ -2,7 +2,6 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { decodePemText } from '../../shared/base/text/pem-text.ts';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
@@ -18,7 +17,7 @@ export const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Addr
 /** @param argument the name of the argument that has the URL, for the error message */
 export function consulAt(url: string, timeoutMs: number, argument = 'URL'): ConsulApi {
   // The errors quote neither the URL nor the token, because both can be secret.
-  if (!/^https?:\/\/[^@?#]+$/i.test(url) || !parseUrl(url)) {
+  if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.parse(url)) {
     throw usageError(
       `${argument} must be an address such as ${exampleConsulUrl}, without a password or token${adviseOnBrackets(url)}`,
     );

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { groupBy } from '../../shared/base/groups.ts';
 import { inParallel } from '../../shared/base/in-parallel.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
 import { nativeNamesOf } from '../../shared/model/consul/native-names.ts';
@@ -19,7 +18,7 @@ export async function followedAmong(
   const read = async <T>(path: string, schema: z.ZodType<T>) =>
     readBody(await manifest.attempt({ method: 'GET', path }), schema);
   const sources = (await read('/v1/sources', sourceList))?.sources.filter(({ kind }) => kind === 'consul') ?? [];
-  const byName = groupBy(sources.length > 0 ? entries : [], ({ Service }) => Service.Service);
+  const byName = Map.groupBy(sources.length > 0 ? entries : [], ({ Service }) => Service.Service);
   await inParallel([...byName], parallelReads, async ([name, ofService]) => {
     // A lookup by the source also finds the instances in further environments.
     const paths = nativeNamesOf(name).flatMap((listed) =>

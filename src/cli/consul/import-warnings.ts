@@ -1,6 +1,5 @@
 /** This file summarises the outcomes of an import. The formats JSON and YAML have the warnings of each instance. */
 
-import { groupBy } from '../../shared/base/groups.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { deregisteredWarning, type ImportOutcome, movedWarning, unprobedWarning } from './copy-instances.ts';
 import { namesText } from './leftovers.ts';
@@ -16,7 +15,7 @@ export function* warningsAbout(
 ): Generator<string> {
   if (outcomes.length === 0)
     yield 'Consul shows no services. It hides the services that CONSUL_HTTP_TOKEN must not read.';
-  const bySource = groupBy([...outcomes.entries()], ([at]) => sources[at]);
+  const bySource = Map.groupBy([...outcomes.entries()], ([at]) => sources[at]);
   for (const [source, skipped] of bySource) {
     if (source === undefined) continue;
     const ids = skipped.map(([, { id }]) => id);
@@ -24,7 +23,7 @@ export function* warningsAbout(
   }
   const own = bySource.get(undefined)?.map(([, outcome]) => outcome) ?? [];
   const notCopied = own.filter(({ result }) => result !== 'copied');
-  for (const [reason, alike] of groupBy(notCopied, ({ warnings }) => warnings.join(' ')))
+  for (const [reason, alike] of Map.groupBy(notCopied, ({ warnings }) => warnings.join(' ')))
     yield aboutOmitted(alike, reason);
   yield* aboutUnprobed(own);
   if (own.some(({ status_only }) => status_only.length > 0)) {
@@ -54,7 +53,7 @@ function aboutUnprobed(outcomes: readonly ImportOutcome[]): string[] {
       reason: warnings[at]?.slice(unprobedWarning(check, '').length) ?? '',
     })),
   );
-  return [...groupBy(checks, ({ reason }) => reason.replace(/\S*(\d|\w[.:]\w)\S*/g, '')).values()].map((alike) => {
+  return [...Map.groupBy(checks, ({ reason }) => reason.replace(/\S*(\d|\w[.:]\w)\S*/g, '')).values()].map((alike) => {
     const [{ reason } = { reason: '' }] = alike;
     const places = formatList(
       alike.map(({ place }) => place),

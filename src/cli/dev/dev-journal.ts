@@ -3,8 +3,7 @@ import type { ClusterStatus } from '../../shared/model/service.ts';
 
 /** Result of one status request to a member. */
 export type StatusObservation =
-  | { readonly type: 'answer'; readonly status: ClusterStatus; readonly serves: boolean }
-  | { readonly type: 'silence' };
+  { readonly type: 'answer'; readonly status: ClusterStatus; readonly serves: boolean } | { readonly type: 'silence' };
 
 export interface JournalLine {
   readonly kind: 'good' | 'bad' | 'plain';

@@ -138,7 +138,7 @@ export class FollowedProcess {
   /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
   async #readSettled(): Promise<Look> {
     const { facilities, stopped } = this.#context;
-    for (const startMs = facilities.monotonicMs(); ; ) {
+    for (const startMs = facilities.monotonicMs(); ;) {
       const { instances, own } = await this.read();
       const isOpen = own && needsHeartbeats(own) && !this.sharesAddress && successorOf(own, instances);
       if (!isOpen || facilities.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };

@@ -23,7 +23,6 @@ import { checkedToken } from '../../client/calls/token-file.ts';
 import { readCertificates } from '../../client/environment-settings.ts';
 import { createLogger } from '../../server/config/logger.ts';
 import { writeSecretFile } from '../../server/config/secret-writing.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { version } from '../../shared/base/runtime/version.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
@@ -196,7 +195,7 @@ function parseUrls({ url = '' }: AgentFlags, config: AgentConfig): readonly stri
     const refuse = (problem: string) => usageError(`--url (or MANIFEST_URL): ${problem}`, urlHint);
     // Such a URL is not shown, because it can have a password.
     if (/[@?#]/.test(each)) throw refuse('an address must have no user name, password, query or fragment');
-    if (!/^https?:\/\/\S+$/i.test(each) || !parseUrl(each))
+    if (!/^https?:\/\/\S+$/i.test(each) || !URL.parse(each))
       throw refuse(`"${each}" is no URL${adviseOnBrackets(each)}`);
     if (isOwnUrl(each, config)) throw refuse(`${each} is the address of the agent itself`);
   }

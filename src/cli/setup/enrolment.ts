@@ -4,7 +4,6 @@ import { get } from 'node:https';
 import { responseOf } from '../../client/rest/node-client.ts';
 import { failureOf, read, readText, request } from '../../client/rest/requests.ts';
 import { hashOf, pinOf } from '../../server/api/access/secrets.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { nodeInvitationPrefix, withoutPin } from '../../shared/model/access/node-invitation-service.ts';
 import { invitationIdOf } from '../../shared/replicated/access/node-invitations.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -47,7 +46,7 @@ export async function enrol({ address, invitation, node, token }: HostEnrolment)
   const [, pin, secret] = invitationPattern.exec(invitation.trim()) ?? [];
   if (!pin || !secret) throw usageError('the invitation is damaged', 'copy all of it again');
   const given = `${pin === withoutPin.plaintext ? 'http' : 'https'}://${address.replace(/^https?:\/\//i, '')}`;
-  if (!parseUrl(given)) {
+  if (!URL.parse(given)) {
     throw usageError('the address is not valid', 'give the REST port of a member, such as 10.0.0.1:8500');
   }
   const url = new URL(given).origin;

@@ -1,4 +1,3 @@
-import { groupBy } from '../../shared/base/groups.ts';
 import { hasOwnHeartbeats, isNotChecked, noneDeclared, notChecked } from '../../shared/model/checks/not-checked.ts';
 import { distinctName } from '../../shared/model/consul/native-names.ts';
 import { localDatacenter } from '../../shared/replicated/datacenters.ts';
@@ -129,7 +128,7 @@ const datacenterColumn: Column<InstanceRecord> = {
 function needsEnvironmentColumn(records: readonly InstanceRecord[]): boolean {
   const environmentOf = ({ metadata }: InstanceRecord) => metadata?.environment ?? assumedEnvironment;
   if (records.some((record) => isFurther(environmentOf(record)))) return true;
-  const services = [...groupBy(records, ({ name }) => name).values()];
+  const services = [...Map.groupBy(records, ({ name }) => name).values()];
   return services.some((instances) => new Set(instances.map(environmentOf)).size > 1);
 }
 

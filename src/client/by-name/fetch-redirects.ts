@@ -1,6 +1,5 @@
 /** `fetch` would send a redirect's host to DNS, and hide which server has failed. So a call follows its redirects itself. */
 
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import type { Target } from './balancer.ts';
 import { isSafe } from './call.ts';
 import { isStream, networkError } from './fetch-requests.ts';
@@ -106,7 +105,7 @@ function parseLocation({ headers }: Response, base: string): URL | undefined {
   const text = headers
     .get('location')
     ?.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`);
-  return text === undefined ? undefined : (parseUrl(text, base) ?? undefined);
+  return text === undefined ? undefined : (URL.parse(text, base) ?? undefined);
 }
 
 /** The fields of a response cannot be set, and a new `Response` would have no `url`. */

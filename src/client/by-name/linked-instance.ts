@@ -5,7 +5,6 @@
  * only if the same request has failed there, and goes back to it if the other instances cannot help.
  */
 
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import type { Balancer, Target } from './balancer.ts';
 import { isRedirect, isRejection, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 import { toServiceUrl } from './service-urls.ts';
@@ -80,7 +79,7 @@ export class LinkedInstance {
   #isTargetOf(location: string | null): boolean {
     const { record, address } = this.target;
     const origin = location?.startsWith('//') ? address : undefined;
-    const url = location === null ? null : parseUrl(location, origin);
+    const url = location === null ? null : URL.parse(location, origin);
     return url !== null && toServiceUrl(url, record.name, address) !== undefined;
   }
 }

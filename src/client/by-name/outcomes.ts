@@ -11,14 +11,7 @@ import type { CallerShortage, CallFailure } from '../../shared/model/causes/call
  * - `cancelled`: the caller has given up or made a mistake, which says nothing about the instance
  */
 export type Outcome =
-  | number
-  | CallerShortage
-  | 'connection'
-  | 'certificate'
-  | 'misdirected'
-  | 'reset'
-  | 'timeout'
-  | 'cancelled';
+  number | CallerShortage | 'connection' | 'certificate' | 'misdirected' | 'reset' | 'timeout' | 'cancelled';
 
 export function isShortage(outcome: Outcome | CallFailure | undefined): outcome is CallerShortage {
   return outcome === 'descriptors' || outcome === 'ports' || outcome === 'memory';

@@ -1,6 +1,5 @@
 /** Decides which URLs belong to a service, and translates the URL of an instance into one of its service. */
 
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { meantByName } from '../../shared/replicated/consul/spellings.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
@@ -44,7 +43,7 @@ export function parseServiceUrl({ protocol, hostname, port, username, password }
 
 /** Reverses `Call.url`. Returns `undefined` unless the URL is the instance's address or lies below it. */
 export function toServiceUrl(url: URL, name: string, address: string): URL | undefined {
-  const own = parseUrl(withoutHiddenParts(address));
+  const own = URL.parse(withoutHiddenParts(address));
   if (own?.origin !== url.origin) return undefined;
   const prefix = own.pathname.replace(/\/$/, '');
   const path = url.pathname === own.pathname ? '/' : url.pathname.slice(prefix.length);
@@ -78,7 +77,7 @@ export class KnownAddresses {
   readonly #known = new RecentMap<string, readonly [address: string, name: string]>(maxAddresses);
 
   add(name: string, address: string): void {
-    const url = parseUrl(address);
+    const url = URL.parse(address);
     if (url) this.#known.set(url.origin + url.pathname.replace(/\/$/, ''), [address, name]);
   }
 

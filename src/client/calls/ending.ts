@@ -4,9 +4,8 @@ import { type Facilities, systemFacilities } from './facilities.ts';
  * A signal that is aborted when one of its sources is aborted, or when its time is up. `release` disconnects it from
  * both.
  *
- * It replaces `AbortSignal.any`, which holds its sources weakly. In Node 20, a source made by `AbortSignal.timeout` is
- * never aborted after a garbage collection (nodejs/node, issue 57736), so a call would never time out. Some later
- * versions lose the abort of a source that is collected (issue 65995).
+ * It replaces `AbortSignal.any`, which holds its sources weakly. Some versions of Node.js lose the abort of a source that
+ * is collected (nodejs/node, issue 65995), so a call would never time out.
  */
 export class Ending {
   readonly #controller = new AbortController();

@@ -8,7 +8,7 @@ import { RegistryError } from '../../shared/replicated/errors.ts';
 export async function* fetchPages<Page extends { readonly next: string | null }>(
   read: (cursor: string) => Promise<ReadResponse<Page>>,
 ): AsyncGenerator<ReadResponse<Page>, void> {
-  for (let cursor: string | null = ''; cursor !== null; ) {
+  for (let cursor: string | null = ''; cursor !== null;) {
     const response: ReadResponse<Page> = await read(cursor);
     yield response;
     if (response.value.next === cursor) {

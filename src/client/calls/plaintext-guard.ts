@@ -4,7 +4,6 @@
  */
 
 import { isLoopbackUrl } from '../../shared/base/loopback.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { Ending, onAbort } from './ending.ts';
 
 /**
@@ -33,8 +32,8 @@ export function servesPlaintext(url: string, status: number, text: string, locat
   // The TLS ports of nginx and of programs in Go, such as Consul, respond in this way.
   if (status === 400) return !/HTTP request .*to (an )?HTTPS/.test(text);
   // A redirect to another path can lead to a login page, which a request with a token does not need.
-  const next = location ? parseUrl(location) : null;
-  return !(next?.protocol === 'https:' && next.pathname === parseUrl(url + tlsQuestion.path)?.pathname);
+  const next = location ? URL.parse(location) : null;
+  return !(next?.protocol === 'https:' && next.pathname === URL.parse(url + tlsQuestion.path)?.pathname);
 }
 
 /** Remembers whether one address has shown that it serves requests without TLS. A refusal is not remembered. */

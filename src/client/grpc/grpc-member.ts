@@ -169,7 +169,7 @@ async function getInPages(
   // The nearest region could change between two pages, so the later pages name the region of the first one.
   const isNearest = filter.datacenter === nearestDatacenter;
   const datacenter = isNearest ? (all[0]?.datacenter ?? localDatacenter) : filter.datacenter;
-  for (let cursor = first.value.next; cursor !== null; ) {
+  for (let cursor = first.value.next; cursor !== null;) {
     const { value } = await member.list({ ...filter, datacenter, limit: maxLimit, cursor }, options);
     all.push(...value.instances);
     cursor = value.next;

@@ -1,5 +1,4 @@
 import { isLoopbackUrl } from '../../shared/base/loopback.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { adviseOnBrackets } from '../../shared/base/text/brackets.ts';
 import type { HistoryQuery } from '../../shared/model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait } from '../../shared/model/locks/lock-service.ts';
@@ -254,7 +253,7 @@ const eventStream = { accept: 'text/event-stream, application/json' } as const;
 export const restTransportOver = (httpClient?: HttpClient): ClientTransport => ({
   connect(address, ca) {
     // A URL with a password is rejected, because error messages show the URL.
-    const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && parseUrl(address) !== null;
+    const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.parse(address) !== null;
     if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca, httpClient);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw invalidParameter(

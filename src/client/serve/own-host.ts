@@ -1,6 +1,5 @@
 import { isLoopback, isLoopbackUrl } from '../../shared/base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../shared/base/own-address.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { invalidParameter, RegistryError } from '../../shared/replicated/errors.ts';
@@ -65,7 +64,7 @@ export async function outwardHost(
   });
   const advertised = members
     .map(({ rest_address }) => rest_address)
-    .filter((url) => parseUrl(url) && !isLoopbackUrl(url));
+    .filter((url) => URL.parse(url) && !isLoopbackUrl(url));
   return (await hostTowards(advertised, bound)) ?? host;
 }
 

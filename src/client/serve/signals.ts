@@ -43,7 +43,7 @@ async function stopAll(signal: NodeJS.Signals): Promise<void> {
  * Packages such as `signal-exit` count the listeners, and leave the end of the process to any other listener. Only the
  * source text shows this. Sending the signal again would also work, but would run the program's own listener twice.
  */
-function defers(listener: NodeJS.SignalsListener): boolean {
+function defers(listener: unknown): boolean {
   return /\.(listeners|rawListeners|listenerCount)\(/.test(String(listener));
 }
 

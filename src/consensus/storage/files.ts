@@ -89,7 +89,7 @@ class OpenFile implements DataFile {
   write(bytes: Uint8Array, offset: number): Promise<void> {
     return this.#use(async () => {
       await this.#checkDirectory();
-      for (let done = 0; done < bytes.length; ) {
+      for (let done = 0; done < bytes.length;) {
         done += (await fs.write(this.#descriptor, bytes, done, bytes.length - done, offset + done)).bytesWritten;
       }
       if (!syncsWhileWriting) await fs.fdatasync(this.#descriptor);

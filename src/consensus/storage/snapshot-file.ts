@@ -133,7 +133,7 @@ export async function readSnapshotFile(
   take: (chunk: Buffer, offset: number) => Promise<void> | void,
 ): Promise<Description> {
   let [chunkCount, sizeBytes, whole] = [0, 0, 0];
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const { content, isDescription } = await readRecord(file, offset, path);
     if (isDescription) {
       const description = JSON.parse(content.toString()) as Description;

@@ -123,7 +123,7 @@ export class LocalAudit implements AuditService {
     const { settings, facilities } = this.#context;
     try {
       // The loop ends although reports keep arriving, or a flood of refusals would write without a pause.
-      for (let left = this.#queue.size; this.#command || (left > 0 && this.#queue.size > 0); ) {
+      for (let left = this.#queue.size; this.#command || (left > 0 && this.#queue.size > 0);) {
         if (this.#isStopped || this.#context.failure) return;
         if (!this.#readiness.isServing) return this.#retryLater();
         if (!this.#command) {

@@ -1,4 +1,3 @@
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { clashText } from '../../shared/replicated/consul/spellings.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 
@@ -13,7 +12,7 @@ export function nameWarnings(name: string, service: ListedService | undefined): 
     warnings.push(
       `DNS cannot find this service, because its name has over ${maxLabelCharacters} characters. Shorten it.`,
     );
-  if (/^(\d|xn--)/.test(name) && parseUrl(`http://${name}/`)?.hostname !== name)
+  if (/^(\d|xn--)/.test(name) && URL.parse(`http://${name}/`)?.hostname !== name)
     warnings.push(
       `fetchByName cannot call http://${name}/, because a URL reads that name as an IP address or as Punycode. Put a word before it.`,
     );

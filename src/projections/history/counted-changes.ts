@@ -78,7 +78,7 @@ export class CountedChanges {
     const intervals = new Map<number, Counts>();
     let begin = 0;
     for (const setback of [...this.#setbacks, Number.POSITIVE_INFINITY]) {
-      for (const end = lowerBound(revisions, setback); begin < end; ) {
+      for (const end = lowerBound(revisions, setback); begin < end;) {
         const number = intervalOf(revisions[begin] as number);
         let [low, high] = [begin + 1, end];
         while (low < high) {

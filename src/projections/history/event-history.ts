@@ -131,7 +131,7 @@ export class EventHistory implements LocalEvents {
   }
 
   *revisionsOf(name: string, after = 0): Iterable<number> {
-    for (let revision = this.#latestOf.get(name) ?? 0; revision > Math.max(after, this.#startRevision); ) {
+    for (let revision = this.#latestOf.get(name) ?? 0; revision > Math.max(after, this.#startRevision);) {
       const previous = this.#previous[this.#positionOf(revision)] ?? 0;
       yield revision;
       revision = previous;

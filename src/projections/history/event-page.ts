@@ -102,7 +102,7 @@ function decodeKept(text: string, names: readonly string[]): readonly RegistryEv
   const isOther = (line = '') => quoted.length > 0 && !quoted.some((name) => line.includes(name));
   if (text.startsWith(blockMark)) return decodeBlock(lines, isOther);
   const events: RegistryEvent[] = [];
-  for (let at = 0; at < lines.length - 1; ) {
+  for (let at = 0; at < lines.length - 1;) {
     if (isOther(lines[at + 1])) {
       // This skips to the next event. Only the first line of an event is an array that begins with a string.
       do at++;

@@ -1,4 +1,3 @@
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { choiceOf, never } from '../../shared/model/traffic.ts';
 import { conditionOfRecord } from '../../shared/replicated/conditions.ts';
 import { isForeignTag } from '../../shared/replicated/queries/tags.ts';
@@ -46,7 +45,7 @@ export function targetOf(record: InstanceRecord): TargetGroup | null {
 
 function httpAddress({ interfaces }: InstanceRecord): URL | null {
   const address = Object.hasOwn(interfaces, 'REST') ? interfaces.REST : undefined;
-  return address === undefined ? null : parseUrl(address);
+  return address === undefined ? null : URL.parse(address);
 }
 
 function scrapeLabels({ metadata }: InstanceRecord, url: URL): Record<string, string> {

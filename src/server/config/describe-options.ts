@@ -26,18 +26,11 @@ export function describeOptions(options: MemberOptions): Record<string, unknown>
 /** The length is in characters. The registry does not limit attempts, so a shorter token could be guessed. */
 const shortestSafeToken = 16;
 
-/** Node.js 20 reached its end of life in April 2026. It works, but fixes of HTTP/2 and TLS are missing. */
-const oldestSupportedNode = 22;
-
 /** The limits in docs/limits.md keep a member from running out of memory only if its heap is at least this large. */
 const minHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */
-export function warningsOf(
-  options: MemberOptions,
-  nodeVersion = process.versions.node,
-  heapBytes = heapLimitBytes,
-): string[] {
+export function warningsOf(options: MemberOptions, heapBytes = heapLimitBytes): string[] {
   const { host, storage } = options;
   const rules = JSON.parse(options.jwtIssuers || '[]');
   const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(rules), ...missingKeysOf(rules)];
@@ -65,11 +58,6 @@ export function warningsOf(
   }
   if (storage === 'memory')
     warnings.push('storage: this member loses all data when it stops; use memory only for tests');
-  if (Number.parseInt(nodeVersion, 10) < oldestSupportedNode) {
-    warnings.push(
-      `Node.js ${nodeVersion} is end-of-life and gets no security fixes; use ${oldestSupportedNode} or later`,
-    );
-  }
   return warnings;
 }
 

@@ -68,7 +68,7 @@ export class LogOutput implements DestinationStream {
 
   #writeRest(): void {
     const untilMs = performance.now() + maxExitMs;
-    for (let bytes = this.#take(); bytes.length > 0 && performance.now() < untilMs; ) {
+    for (let bytes = this.#take(); bytes.length > 0 && performance.now() < untilMs;) {
       try {
         bytes = bytes.subarray(writeSync(this.#fd, bytes));
       } catch (error) {

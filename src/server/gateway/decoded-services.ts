@@ -42,7 +42,7 @@ export class DecodedServices {
     bytes.set(encoded);
     const parts: Uint8Array[] = [];
     const records: InstanceRecord[] = [];
-    for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len; ) {
+    for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
       reader.uint32();
       const part = reader.bytes();
       // A heartbeat changes one record, and leaves the order as it is.

@@ -2,7 +2,6 @@
 
 import { isLoopback } from './loopback.ts';
 import { inNetworks, isNetwork } from './networks.ts';
-import { parseUrl } from './parse-url.ts';
 import { withoutBrackets } from './text/brackets.ts';
 import { errorText } from './text/error-text.ts';
 
@@ -27,7 +26,7 @@ function covers(entry: string, host: string, port: string): boolean {
 
 /** @throws Error that does not quote the value, which can contain a password */
 export function parseProxy(proxy: string): URL {
-  const url = /^https?:/i.test(proxy) && parseUrl(proxy);
+  const url = /^https?:/i.test(proxy) && URL.parse(proxy);
   if (!url) throw new Error('HTTPS_PROXY is not a URL such as http://proxy.example.com:3128');
   return url;
 }

@@ -1,12 +1,10 @@
-import { parseUrl } from './parse-url.ts';
-
 /** Whether a host name or IP address refers to the local machine. IPv6 addresses may have brackets. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|.*\.localhost|127\.[\d.]+|\[?::1\]?)$/i.test(host);
 }
 
 export function isLoopbackUrl(address: string): boolean {
-  return isLoopback(parseUrl(address)?.hostname ?? '');
+  return isLoopback(URL.parse(address)?.hostname ?? '');
 }
 
 /**
@@ -14,7 +12,7 @@ export function isLoopbackUrl(address: string): boolean {
  * `localhost`, which a remote browser cannot use, so it is replaced by `hostname`.
  */
 export function addressFrom(hostname: string, address: string): string {
-  const url = parseUrl(address);
+  const url = URL.parse(address);
   if (!url) return address;
   if (isLoopback(url.hostname) && !isLoopback(hostname)) url.hostname = hostname;
   return url.origin;

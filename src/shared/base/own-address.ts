@@ -4,7 +4,7 @@
  */
 
 import { isLoopback } from './loopback.ts';
-import { shortenIpv6 } from './parse-url.ts';
+import { shortenIpv6 } from './short-ipv6.ts';
 import { withoutBrackets } from './text/brackets.ts';
 
 export interface InterfaceAddress {

@@ -7,13 +7,7 @@ import { RegistryError } from '../replicated/errors.ts';
 
 /** Describes the fields that a filter can select in an object. `[Shape]` is an array whose elements have that shape. */
 export type Shape =
-  | 'text'
-  | 'number'
-  | 'flag'
-  | 'texts'
-  | 'map'
-  | readonly [Shape]
-  | { readonly [field: string]: Shape };
+  'text' | 'number' | 'flag' | 'texts' | 'map' | readonly [Shape] | { readonly [field: string]: Shape };
 
 export type Filter = (object: unknown) => boolean;
 

@@ -41,7 +41,7 @@ export function comparisonsIn(text: string, shape: Shape): Comparison[] {
 
 function parseCondition(text: string, shape: Shape): Condition {
   const tokens: string[] = [];
-  for (token.lastIndex = 0; token.lastIndex < text.length; ) {
+  for (token.lastIndex = 0; token.lastIndex < text.length;) {
     const at = token.lastIndex;
     const found = token.exec(text)?.[1];
     if (found === undefined) throw invalidFilter(`Character ${at + 1} is not expected. ${syntax}`);

@@ -3,7 +3,6 @@
  * This file rewrites those spellings before any validation, so the limits on targets see the address that a probe reaches.
  */
 
-import { parseUrl } from '../base/parse-url.ts';
 import { endpointOf } from '../replicated/endpoints.ts';
 
 /** The groups are the scheme with any credentials, the host with its port, and the rest. */
@@ -21,7 +20,7 @@ export function respellTarget(target: string): string {
   const [, start = '', authority = '', rest = ''] = targetParts.exec(target) ?? [];
   // A target without a host, such as ":8080", means localhost in Consul.
   const withHost = target.replace(/^(https?:\/\/)?:(?![^/]*@)/i, '$1localhost:');
-  if (start === '' ? endpointOf(withHost) : parseUrl(withHost)) return withHost;
+  if (start === '' ? endpointOf(withHost) : URL.parse(withHost)) return withHost;
   const [, inBrackets, bare, port] = hostAndPort.exec(authority) ?? [];
   const given = inBrackets ?? bare;
   // Only a URL may omit its port or the brackets of an IPv6 address, and it may not omit both.
@@ -38,6 +37,6 @@ function respellHost(given: string): string | null {
   const withoutZone = given.includes(':') ? given.replace(/%[\w.%-]+$/, '') : given;
   // Consul reads the parts of an IPv4 address as decimal numbers, even if they have leading zeros.
   const host = withoutZone.replace(/(?<=^|:)\d+\.\d+\.\d+\.\d+$/, (ipv4) => ipv4.split('.').map(Number).join('.'));
-  if (/^[\da-f:.]+$/i.test(host) && parseUrl(`http://[${host}]`)) return `[${host}]`;
+  if (/^[\da-f:.]+$/i.test(host) && URL.parse(`http://[${host}]`)) return `[${host}]`;
   return /^[\w.-]+$/.test(host) ? host : null;
 }

@@ -106,7 +106,7 @@ function optForRefusal(packet: Buffer): Buffer | undefined {
  */
 function labelsIn(packet: Buffer): { readonly labels: string[]; readonly end: number } | null {
   const labels: string[] = [];
-  for (let at = headerBytes; at < headerBytes + 255; ) {
+  for (let at = headerBytes; at < headerBytes + 255;) {
     const length = packet[at++] ?? 255;
     if (length === 0) return { labels, end: at };
     if (length > 63) break;

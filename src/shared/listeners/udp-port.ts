@@ -21,14 +21,8 @@ const maxAddresses = 128;
 /** Debian gives this address to the name of the host, although no interface lists it. */
 const addressOfHostName = '127.0.1.1';
 
-/**
- * Lets the sockets of one port overlap. With `reusePort`, only the same user can add a socket, and so take the queries. Node.js
- * has that option from version 22 on, and macOS lacks it.
- */
-const overlapping =
-  process.platform === 'linux' && Number.parseInt(process.versions.node, 10) >= 22
-    ? { reusePort: true }
-    : { reuseAddr: true };
+/** Lets the sockets of one port overlap. With `reusePort`, which macOS lacks, only the same user can add a socket. */
+const overlapping = process.platform === 'linux' ? { reusePort: true } : { reuseAddr: true };
 
 /** Link-local addresses are omitted, because each container adds one, and a response leaves from the right one anyway. */
 function machineAddresses(): readonly string[] {

@@ -1,5 +1,4 @@
 import { type IncomingMessage, request } from 'node:http';
-import { parseUrl } from '../base/parse-url.ts';
 import { version } from '../base/runtime/version.ts';
 import { asOutput } from '../model/checks/probe-results.ts';
 import { type Check, type CheckResult, maxOutputBytes } from '../replicated/checks/checks.ts';
@@ -56,7 +55,7 @@ export async function fetchHead(
     if (!isRedirect || headers.location === undefined) return Object.assign(response, { finalUrl: url, redirect });
     const stop = (why: string) => new ProbeEnd({ status: 'critical', output: asOutput(`HTTP ${statusCode}. ${why}`) });
     if (redirects === maxRedirects) throw stop(`The target redirects more than ${maxRedirects} times`);
-    const next = parseUrl(headers.location, url);
+    const next = URL.parse(headers.location, url);
     const endpoint = next && /^https?:$/.test(next.protocol) && endpointOfUrl(next);
     if (!next || !endpoint) throw stop('The redirect does not lead to an HTTP URL');
     const refusal = await attempt.admit(endpoint);

@@ -52,7 +52,7 @@ export class SseReader {
     isWanted: (event: EventSourceMessage) => boolean,
     maxLength: number,
   ): Promise<EventSourceMessage | 'ended' | 'too-large'> {
-    for (let length = 0; ; ) {
+    for (let length = 0; ;) {
       for (let event = this.#events.shift(); event; event = this.#events.shift()) if (isWanted(event)) return event;
       const { done, value } = await this.#parts.next();
       if (done) return 'ended';

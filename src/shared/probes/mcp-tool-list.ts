@@ -38,7 +38,7 @@ export function lineOf(value: unknown, length: number): string {
 async function readPages(readPage: ReadPage): Promise<ToolListing> {
   const byName = new Map<string, McpTool>();
   const cursors = new Set<string>();
-  for (let params: { readonly cursor?: string } = {}; ; ) {
+  for (let params: { readonly cursor?: string } = {}; ;) {
     const reply = await readPage(params);
     const { tools, nextCursor } = reply.result ?? {};
     // An empty cursor is valid. But some servers mark their last page with it, and then refuse it.

@@ -1,4 +1,3 @@
-import { parseUrl } from '../base/parse-url.ts';
 import type { Check } from '../replicated/checks/checks.ts';
 import type { Attempt } from './attempt.ts';
 import { fetchHead, type HttpResponse, maxResponseBytes, resultOfStatus } from './http-probe.ts';
@@ -75,7 +74,7 @@ export async function openSse(
   const events = new SseReader(response);
   const first = await events.find(({ data }) => data !== '', maxResponseBytes);
   const { finalUrl } = response;
-  const url = typeof first !== 'string' && first.event === 'endpoint' && parseUrl(first.data, finalUrl);
+  const url = typeof first !== 'string' && first.event === 'endpoint' && URL.parse(first.data, finalUrl);
   if (!url) return { response };
   const isAtTarget = url.origin === new URL(target).origin;
   if (!isAtTarget && url.origin !== finalUrl.origin) return { response, isForeign: true };

@@ -314,11 +314,7 @@ export interface RecordAuditCommand {
 
 /** The commands that carry the environments of their caller. */
 export type InstanceCommand =
-  | RegisterCommand
-  | DeregisterCommand
-  | SetMaintenanceCommand
-  | SetCheckCommand
-  | ResignCommand;
+  RegisterCommand | DeregisterCommand | SetMaintenanceCommand | SetCheckCommand | ResignCommand;
 
 export type Command =
   | TokenCommand

@@ -106,7 +106,7 @@ async function readLog(database: Database, record: SnapshotRecord): Promise<Pick
   for await (const [key, run] of database.iterator({ gte: keyOf(firstRun.firstIndex), lt: `${prefix}0` })) {
     if (key !== keyOf(last.index + 1)) throw new StorageDamagedError(`entry ${last.index + 1} is missing from the log`);
     previous = checksum(Buffer.from(key), previous);
-    for (let rest = run; rest.length > 0; ) {
+    for (let rest = run; rest.length > 0;) {
       const index = last.index + 1;
       if (rest.length < sealBytes + entryHeaderBytes) throw new StorageDamagedError(`entry ${index} is cut short`);
       const end = sealBytes + entryHeaderBytes + rest.readUInt32BE(sealBytes);

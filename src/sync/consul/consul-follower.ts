@@ -1,6 +1,5 @@
 import { posix } from 'node:path';
 import { sleep } from '../../client/calls/facilities.ts';
-import { groupBy } from '../../shared/base/groups.ts';
 import { inParallel } from '../../shared/base/in-parallel.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
 import { serversService } from '../../shared/consul/members-alias.ts';
@@ -136,7 +135,7 @@ export class ConsulFollower implements Origin {
   }
 
   async #earlierCatalog(): Promise<Catalog> {
-    const byName = groupBy(await this.#settings.readCopies(), ({ Service }) => Service.Service);
+    const byName = Map.groupBy(await this.#settings.readCopies(), ({ Service }) => Service.Service);
     return new Map([...byName].map(([name, hidden]) => [name, { shown: [], hidden }]));
   }
 

@@ -1,4 +1,3 @@
-import { groupBy } from '../../shared/base/groups.ts';
 import type { HealthEntry } from '../../shared/consul/imported.ts';
 import type { ConsulReads } from './consul-reads.ts';
 
@@ -29,7 +28,7 @@ export async function readService(
   const present = new Set(shown.map(keyOf));
   const missing = [...before.shown, ...before.hidden].filter((entry) => !present.has(keyOf(entry)));
   const hidden: HealthEntry[] = [];
-  for (const [node, entries] of groupBy(missing, ({ Node }) => Node.Node)) {
+  for (const [node, entries] of Map.groupBy(missing, ({ Node }) => Node.Node)) {
     const { value: ids, isFiltered } = await reads.serviceIdsOn(node);
     // The token sees an instance if it may read both its node and its service.
     const wouldSee = !isFiltered || (ids !== null && shown.length > 0);

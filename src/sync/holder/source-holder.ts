@@ -290,7 +290,7 @@ export class SourceHolder {
     if (!(await this.#catchUp())) return;
     this.#differences.clear();
     const options = { consistency: 'linearizable', signal: this.#stopping.signal } as const;
-    for (let cursor: string | null = ''; cursor !== null; ) {
+    for (let cursor: string | null = ''; cursor !== null;) {
       if (this.#originResponds && this.#nowMs() >= this.#renewAtMs) await this.#change({});
       const query = { source: this.#options.name, limit: maxLimit, cursor };
       const { instances, next } = (await this.#calls.list(query, options)).value;

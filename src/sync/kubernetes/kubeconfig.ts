@@ -5,7 +5,6 @@ import { basename, dirname, resolve } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { isLoopback } from '../../shared/base/loopback.ts';
-import { parseUrl } from '../../shared/base/parse-url.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { formatList } from '../../shared/base/text/formats.ts';
 import { decodeSavedText, placeIn } from '../../shared/base/text/saved-text.ts';
@@ -216,7 +215,7 @@ function chooseContext(
 
 function parseServer(given: string, description: string): URL {
   const server = /^\w+:\/\//.test(given) ? given : `https://${given}`;
-  const url = parseUrl(server);
+  const url = URL.parse(server);
   if (url && server.startsWith('https://')) return url;
   throw invalid(
     `${description} has no https URL as its server`,
@@ -238,7 +237,7 @@ function baseOf({ origin, pathname }: URL): string {
 
 /** Returns the URL of a server on this machine that has no TLS, or `null` for any other server. */
 function localProxyOf(server: string): URL | null {
-  const url = parseUrl(server);
+  const url = URL.parse(server);
   return url?.protocol === 'http:' && isLoopback(url.hostname) ? url : null;
 }
 

@@ -131,7 +131,7 @@ export async function instancesOfSource(
   signal: AbortSignal,
 ): Promise<InstanceRecord[]> {
   const records: InstanceRecord[] = [];
-  for (let cursor: string | null = ''; cursor !== null; ) {
+  for (let cursor: string | null = ''; cursor !== null;) {
     const query = { source, limit: maxLimit, cursor };
     const { instances, next } = (await registry.list(query, { consistency: 'linearizable', signal })).value;
     records.push(...instances);

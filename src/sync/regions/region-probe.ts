@@ -102,7 +102,7 @@ export class RegionProbe {
     const isWaiting = () => !signal.aborted && states === this.#states && (this.#reached ?? 0) < revision;
     this.#awaited = revision;
     // A new watch gets more time after each stall, so that it can begin on a slow link too.
-    for (let stalls = 0; isWaiting() && stalls <= trustedIntervals; ) {
+    for (let stalls = 0; isWaiting() && stalls <= trustedIntervals;) {
       const before = this.#reached;
       await this.#sleep(Math.min(progressSeconds * 1_000, this.intervalMs) + this.intervalMs * (stalls + 0.5));
       if (!isWaiting() || before !== this.#reached) continue;

@@ -34,7 +34,7 @@ export class SteppedTime implements Facilities {
   }
 
   async pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
-    for (const endMs = this.nowMs + ms; ; ) {
+    for (const endMs = this.nowMs + ms; ;) {
       for (let turn = 0; turn < 30; turn++) await nextIteration();
       if (this.nowMs >= endMs || isDone()) return;
       this.nowMs = Math.max(this.nowMs, Math.min(endMs, ...[...this.#timers].map(({ atMs }) => atMs)));

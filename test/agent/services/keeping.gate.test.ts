@@ -52,7 +52,7 @@ test("a refused service is sent again within a heartbeat after the agent's token
   const writes = () => host.sent.filter(({ path }) => path === hostedPath).length;
   await host.pass(60);
   // The pause between two attempts is now at least 15 s, and one has just begun.
-  for (const before = writes(); writes() === before; ) await host.pass(1);
+  for (const before = writes(); writes() === before;) await host.pass(1);
   expect(await host.listed()).toEqual([]);
   tokens.default = await member.create('with-shop', { write: ['manifest-agent', 'shop'] });
   await host.pass(nodeHeartbeatSeconds);

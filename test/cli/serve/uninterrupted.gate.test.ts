@@ -9,6 +9,6 @@ test.each([
     import { uninterrupted } from '${new URL('../../../src/cli/serve/uninterrupted.ts', import.meta.url)}';
     await uninterrupted(async (protect) => { ${protect} process.kill(process.pid, 'SIGINT'); console.log('stored'); });
     console.log('continued');`;
-  const args = ['--import', './scripts/run-typescript.mjs', '--input-type=module', '--eval', script];
+  const args = ['--input-type=module', '--eval', script];
   expect(spawnSync(process.execPath, args, { encoding: 'utf8' })).toMatchObject({ signal: 'SIGINT', stdout });
 });

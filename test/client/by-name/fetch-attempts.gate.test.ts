@@ -56,7 +56,7 @@ test("only a marked instance gets the service header, and never the program's va
   expect(await textOf(call('http://billing/', { headers: given }))).toBe('undefined kept');
   await replaceFirst(client, await listening(echo), marked);
   await vi.waitFor(async () => expect(await textOf(call('http://billing/'))).toContain('production'), patienceMs);
-  for (const headers of [given, new Headers(given), { other: 'kept' }, [['other', 'kept']]])
+  for (const headers of [given, new Headers(given), { other: 'kept' }, Object.entries({ other: 'kept' })])
     expect(await textOf(call('http://billing/', { headers }))).toBe('billing/production kept');
 });
 

@@ -131,7 +131,7 @@ test('a peer that refuses everything is sent one append for each heartbeat that 
   core.member.pump();
   let appends = 0;
   const refuseAll = () => {
-    for (let requests = core.take('append-request'); requests.some(({ to }) => to === 'b'); ) {
+    for (let requests = core.take('append-request'); requests.some(({ to }) => to === 'b');) {
       if (++appends > 100) throw new Error('the leader sends without end');
       core.step(from.refused(requests.find(({ to }) => to === 'b')?.prevLogIndex ?? 0, 0, 0));
       requests = core.take('append-request');

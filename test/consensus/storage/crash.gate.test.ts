@@ -4,22 +4,17 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
 import { DurableStorage } from '../../../src/consensus/storage/durable-storage.ts';
 import { DiskFiles } from '../../../src/consensus/storage/files.ts';
 import { type OpenedStorage, StorageLockedError } from '../../../src/consensus/storage/storage.ts';
 import type { Said } from './crash-writer.ts';
 import { crashSegmentBytes, readAll, textOf } from './samples.ts';
-import { transpiledWriter } from './transpiled.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'manifest-crash-'));
 const directory = join(root, 'data');
-let program: string;
+const program = join(import.meta.dirname, 'crash-writer.ts');
 let running: ChildProcess | null = null;
-
-beforeAll(async () => {
-  program = await transpiledWriter(join(root, 'program'));
-});
 
 afterAll(() => {
   running?.kill('SIGKILL');

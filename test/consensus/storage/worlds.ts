@@ -63,7 +63,7 @@ export class DiskWorld implements FilesWorld {
     const before = this.directory;
     this.#life++;
     // The log renames its next file in the background. A copy that fails because of that is made again.
-    for (let isCopied = false; !isCopied; ) {
+    for (let isCopied = false; !isCopied;) {
       try {
         cpSync(before, this.directory, { recursive: true });
         isCopied = true;

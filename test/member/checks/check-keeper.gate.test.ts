@@ -100,7 +100,7 @@ class Keepers {
     const statuses = [];
     for (const result of results) {
       this.result = result;
-      for (const before = this.#ownProbes; this.#ownProbes === before; ) await this.pass(tickMs / 1_000);
+      for (const before = this.#ownProbes; this.#ownProbes === before;) await this.pass(tickMs / 1_000);
       // This is enough for a confirmation, and less than the time between two rounds.
       await this.pass(0.3);
       statuses.push(this.check?.status);

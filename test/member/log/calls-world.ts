@@ -57,7 +57,7 @@ export class CallsWorld {
 
   /** Moves the clock as the member does, and lets promises settle. */
   async pass(durationMs: number): Promise<void> {
-    for (const untilMs = this.nowMs + durationMs; this.nowMs < untilMs; ) {
+    for (const untilMs = this.nowMs + durationMs; this.nowMs < untilMs;) {
       this.nowMs += 50;
       this.calls.tick();
       this.iterate();

@@ -115,7 +115,7 @@ test('each event is on exactly one page of the history, and times select events 
     await handOver();
   }
   const paged: number[][] = [];
-  for (let before: number | null | undefined; before !== null; ) {
+  for (let before: number | null | undefined; before !== null;) {
     const { cluster_events = [], next } = await page({ cluster_events: true, limit: 1, before });
     paged.push(cluster_events.map(({ number }) => number));
     before = next;

@@ -6,15 +6,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.ts';
 import { npmEnvironment } from '../../harness/npm-environment.ts';
 
-/** It needs Node.js 22, so it is no dependency of the project. */
-const suite = [
-  '--yes',
-  '--no-engine-strict',
-  '--package=node@22',
-  '--package=@modelcontextprotocol/conformance@0.2.0-alpha.12',
-  '--',
-  'conformance',
-];
+/** Only this long test needs the suite, so it is no dependency of the project. */
+const suite = ['--yes', '--package=@modelcontextprotocol/conformance@0.2.0-alpha.12', '--', 'conformance'];
 
 /** The others need prompts, sessions, or the tools and resources of the suite's own server. */
 const inBoth = ['tools-list', 'resources-list', 'dns-rebinding-protection'];

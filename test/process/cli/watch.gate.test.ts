@@ -117,7 +117,7 @@ test('long polls and watches return each change, even after a restart of all mem
 /** The registrations of the service `kept`, from all pages of the history. */
 async function changesAt(url: string): Promise<{ revision: number }[]> {
   const changes: { revision: number }[] = [];
-  for (let before = ''; before !== '&before=null'; ) {
+  for (let before = ''; before !== '&before=null';) {
     const { body } = await call(url, 'GET', `/v1/history?service=kept&type=registered&type=updated${before}`);
     changes.push(...body.changes);
     before = `&before=${body.next}`;

@@ -89,7 +89,7 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
     expect(line).toMatch(new RegExp(`^plain-service-[0-9a-f]{8} http://\\S+:(${ports})$`));
 
     const [record] = await listed('plain-service');
-    expect(record).toMatchObject({ id: line.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });
+    expect(record).toMatchObject({ id: line?.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });
     const isRenewed = async () =>
       (await listed('plain-service'))[0].last_heartbeat > record.last_heartbeat || undefined;
     await waitFor(isRenewed, { timeoutMs: 60_000, what: 'a heartbeat' });

@@ -137,7 +137,7 @@ test('the history of level 14 omits the routine changes of a mass restart, and h
   const archive = new EventArchive(() => database, pino({ level: 'silent' }));
   await archive.open();
   const events: RegistryEvent[] = [];
-  for (let next = archive.startRevision + 1; next <= archive.lastRevision; ) {
+  for (let next = archive.startRevision + 1; next <= archive.lastRevision;) {
     const page = (await archive.around(next)) ?? [];
     expect(page[0]?.revision).toBe(next);
     events.push(...page);

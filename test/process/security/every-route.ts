@@ -9,7 +9,6 @@ import { consulRoutes } from '../../../src/server/api/consul/routes.ts';
 import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 import type { OpenApiDocument } from '../../../src/server/api/rest/contract/openapi.ts';
 import { exampleOf } from '../../../src/server/api/rest/request-example.ts';
-import { projectDirectory } from '../../harness/python.ts';
 import { messageFor, methods } from '../../server/api/all-operations.ts';
 import { type Host, Network } from '../host-agent/network.ts';
 import { until } from '../host-agent/site.ts';
@@ -131,12 +130,8 @@ async function tryEverything(way: Way) {
     ...[ports.grpc, ports.xds].flatMap((port) => at('http', port, grpcRequests())),
     ...(way.secretFile ? [...at('https', ports.member, overHttp), ...at('https', ports.grpc, grpcRequests())] : []),
   ];
-  const program = [
-    '--import',
-    join(projectDirectory, 'scripts/run-typescript.mjs'),
-    join(import.meta.dirname, 'other-machine.ts'),
-  ];
-  await other.run(process.execPath, ...program, other.write('attempts', attempts), 'outcomes');
+  const program = join(import.meta.dirname, 'other-machine.ts');
+  await other.run(process.execPath, program, other.write('attempts', attempts), 'outcomes');
   const outcomes: Outcome[] = JSON.parse(readFileSync(join(other.directory, 'outcomes'), 'utf8'));
   const results = attempts.map((attempt, i) => ({ ...attempt, ...(outcomes[i] as Outcome) }));
   const succeeded = results.filter(({ method, status }) => (method === 'gRPC' ? status === 0 : status && status < 300));

@@ -156,7 +156,7 @@ class Fleet extends MachineDriver {
   async watch(from: number, filter: InstanceFilter = {}): Promise<unknown> {
     await this.archive.store();
     const events: unknown[] = [];
-    for (let position = from; position < this.state.position.revision; ) {
+    for (let position = from; position < this.state.position.revision;) {
       const next = await this.history.after(position, filter);
       if (!next) return null;
       events.push(...next.revisions.map((revision) => plain(next.eventOf(revision))));

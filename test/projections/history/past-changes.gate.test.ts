@@ -41,7 +41,7 @@ const revisionsOf = (changes: readonly PastChange[]) => changes.map(({ revision 
 /** All pages, one after the other. */
 function allPages(query: HistoryQuery): PastChange[] {
   const changes: PastChange[] = [];
-  for (let before: number | null | undefined; before !== null; ) {
+  for (let before: number | null | undefined; before !== null;) {
     const page = pageOf({ ...query, before });
     changes.push(...page.changes);
     before = page.next;

@@ -68,7 +68,7 @@ class World {
   /** Returns the revisions of the events that a watch receives until it has caught up. */
   async watch(from: number, filter: InstanceFilter): Promise<number[]> {
     const received: number[] = [];
-    for (let position = from; position < this.events.length; ) {
+    for (let position = from; position < this.events.length;) {
       const next = await this.history.after(position, filter);
       if (!next || next.through <= position) throw new Error(`The watch cannot pass revision ${position}.`);
       for (const revision of next.revisions) received.push(next.eventOf(revision)?.revision ?? Number.NaN);

@@ -428,7 +428,7 @@ export function dayOf(seed: number, pace = 1): Day {
   /** A job runs again and again. A run that crashed is a failure until the next run begins. */
   function* job(): Episode {
     latest = 'short jobs';
-    for (const periodS = spread(300, 3000); ; ) {
+    for (const periodS = spread(300, 3000); ;) {
       const slot = slots[0] ?? addSlot();
       const process = start(slot);
       yield spread(5, 200);

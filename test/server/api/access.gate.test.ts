@@ -252,7 +252,7 @@ describe('the service of the members', () => {
       const stream = requestBeside(session, path.slice(1), {});
       stream.end(Buffer.concat(Array(3).fill(withPrefix(requestSerialize(batch)))));
       const responses: unknown[] = [];
-      for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0; ) {
+      for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0;) {
         const end = 5 + rest.readUInt32BE(1);
         responses.push(responseDeserialize(rest.subarray(5, end)));
         rest = rest.subarray(end);

@@ -28,27 +28,23 @@ describe('what is allowed and deserves a warning', () => {
 
   it('is nothing in a cluster of three that is secure', () => {
     const options = read({ host: '10.0.0.1', peers: three, secure: 'true', 'cluster-secret': secret });
-    expect(warningsOf(options, '22.0.0')).toEqual([]);
+    expect(warningsOf(options)).toEqual([]);
   });
 
   it('is no even number of peers if the member joins a cluster, because it need not name all members', () => {
     const peers = 'node-1=10.0.0.1:8503,node-4=10.0.0.4:8503';
     const flags = { host: '10.0.0.4', 'node-id': 'node-4', join: 'true', peers, secure: 'true' };
-    expect(warningsOf(read({ ...flags, 'cluster-secret': secret }), '22.0.0')).toEqual([]);
+    expect(warningsOf(read({ ...flags, 'cluster-secret': secret }))).toEqual([]);
   });
 
   it('is not a single peer, because others can have joined', () => {
-    expect(warningsOf(read({}), '22.0.0')).toEqual([]);
+    expect(warningsOf(read({}))).toEqual([]);
   });
 
   it('is a heap below the minimum', () => {
     const isWarned = (heapMiB: number) =>
-      warningsOf(read({}), '24.0.0', heapMiB * 2 ** 20).some((each) => each.includes('256 MiB'));
+      warningsOf(read({}), heapMiB * 2 ** 20).some((each) => each.includes('256 MiB'));
     expect([176, 256].map(isWarned)).toEqual([true, false]);
-  });
-
-  it('is an end-of-life release line of Node.js', () => {
-    expect(warningsOf(read({}), '20.20.2').at(-1)).toContain('Node.js 20.20.2 is end-of-life');
   });
 
   it.each<[string, Record<string, string>, string]>([

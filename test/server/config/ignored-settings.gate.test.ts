@@ -29,7 +29,7 @@ test.each([
   ['a whole rule', () => ofFile(`${yaml}    write: [a]\n${secondRule}    write: [b]\n`), { write: ['b'] }],
 ])('a repeated field that replaces %s causes a warning', (_what, read, rule) => {
   expect(JSON.parse(read().jwtIssuers)).toMatchObject([rule]);
-  expect(warningsOf(read(), '24.0.0')).toContainEqual(expect.stringContaining('occurs twice'));
+  expect(warningsOf(read())).toContainEqual(expect.stringContaining('occurs twice'));
 });
 
 test.each([
@@ -44,7 +44,7 @@ test.each([
 
 test('a rule that could mean the keys of several earlier rules causes a warning', () => {
   const rules = [{ ...base, keys: 'a.json' }, base, { ...base, keys: 'b.json' }, base];
-  expect(warningsOf(ofFlag(JSON.stringify(rules)), '24.0.0')).toEqual([expect.stringContaining('issuer 4, "keys"')]);
+  expect(warningsOf(ofFlag(JSON.stringify(rules)))).toEqual([expect.stringContaining('issuer 4, "keys"')]);
 });
 
 test('an alias of YAML stands for its value in a rule', () => {
@@ -66,7 +66,7 @@ test.each<[object[], string[]]>([
   [[client('a'), client('b')], ['2, "client-secret-file"']],
   [[{ write: ['a'] }, { environments: ['staging'] }], ['2, "environments"']],
 ])('the rules %j have these fields without an effect: %j', (rules, fields) => {
-  const warnings = warningsOf(ofFlag(JSON.stringify(rules.map((rule) => ({ ...base, ...rule })))), '24.0.0');
+  const warnings = warningsOf(ofFlag(JSON.stringify(rules.map((rule) => ({ ...base, ...rule })))));
   expect(warnings).toEqual(fields.map((field) => expect.stringContaining(`issuer ${field}: has no effect`)));
 });
 

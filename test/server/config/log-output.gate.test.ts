@@ -14,7 +14,7 @@ afterEach(() => child?.kill('SIGKILL'));
 function start(code: string, stdout: number | 'pipe'): ChildProcess {
   const module = JSON.stringify(join(project, 'src/server/config/logger.ts'));
   const script = `const { createLogger } = await import(${module}); const logger = createLogger('info'); ${code}`;
-  const options = ['--import', './scripts/run-typescript.mjs', '--input-type=module', '--eval', script];
+  const options = ['--input-type=module', '--eval', script];
   child = spawn(process.execPath, options, { cwd: project, stdio: ['ignore', stdout, 'pipe'] });
   return child;
 }

@@ -19,7 +19,7 @@ const ofConfig = (content: string | Buffer, name = 'config') =>
   readOptions({ flags: {}, environment: {}, configFile: saved(content, name) });
 const ofVariables = (environment: Record<string, string>) => readOptions({ flags: {}, environment });
 const ofTokenFile = (content: string | Buffer) => ofVariables({ MANIFEST_AUTH_TOKEN_FILE: saved(content, 'token') });
-const warned = (options: MemberOptions) => warningsOf(options, '22.0.0');
+const warned = (options: MemberOptions) => warningsOf(options);
 const utf16 = (text: string) => Buffer.from(`\uFEFF${text}`, 'utf16le');
 
 test.each<[string, (text: string) => string | Buffer]>([

@@ -48,7 +48,7 @@ async function register(id: string, through: typeof options | null = options) {
 
 /** Moves the clocks of the gateway and the member together. `advance` adds 200 ms by itself. */
 async function pass(durationMs: number, eachTick = () => {}) {
-  for (const untilMs = nowMs + durationMs; nowMs < untilMs; ) {
+  for (const untilMs = nowMs + durationMs; nowMs < untilMs;) {
     nowMs += tickMs;
     await registry.advance(0);
     backlog.tick(tickMs);

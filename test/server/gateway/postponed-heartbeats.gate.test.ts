@@ -91,7 +91,7 @@ async function statusOf(url: string, line: string, body?: object) {
 /** Moves the clocks of the gateway and the member together. `advance` adds 200 ms by itself. */
 async function pass(durationMs: number) {
   const calls = vi.spyOn(Channel.prototype, 'call');
-  for (const untilMs = nowMs + durationMs; nowMs < untilMs; ) {
+  for (const untilMs = nowMs + durationMs; nowMs < untilMs;) {
     await registry.advance(0);
     for (const _ of [1, 2]) {
       nowMs += 100;

@@ -66,7 +66,7 @@ export function request(streamId: number, isEnd = true, ...fields: readonly Fiel
 
 export function framesOf(bytes: Buffer): SentFrame[] {
   const frames: SentFrame[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + frameHeaderBytes + bytes.readUIntBE(at, 3);
     frames.push({
       type: bytes[at + 3] ?? 0,

@@ -14,7 +14,7 @@ const framesPerConnection = 100;
 /** Sends valid, invalid and damaged frames to connections. @throws Error when a connection breaks a rule */
 export function fuzz(seed: number, frames: number): void {
   const random = seededRandom(seed);
-  for (let sent = 0; sent < frames; ) sent += new FuzzedConnection(random).run();
+  for (let sent = 0; sent < frames;) sent += new FuzzedConnection(random).run();
 }
 
 class FuzzedConnection {

@@ -15,7 +15,7 @@ export async function listen(onRequest: (stream: Stream, head: RequestHead) => S
       if (connection.isOver) socket.end();
     };
     const connection = new ServerConnection(testOptions, { onRequest, onOutput: () => setImmediate(flush) });
-    socket.on('data', (bytes) => connection.receive(bytes));
+    socket.on('data', (bytes: Buffer) => connection.receive(bytes));
     socket.on('error', () => {});
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -109,7 +109,7 @@ async function interact(provider: Provider, request: IncomingMessage, response: 
 export async function logIn(authorizationUrl: string | URL, account: string): Promise<URL> {
   const cookies = new Map<string, string>();
   let url = new URL(authorizationUrl);
-  for (const { origin } = url; url.origin === origin; ) {
+  for (const { origin } = url; url.origin === origin;) {
     if (url.pathname.startsWith('/interaction/')) url.searchParams.set('account', account);
     const response = await fetch(url, { redirect: 'manual', headers: { cookie: [...cookies.values()].join('; ') } });
     for (const cookie of response.headers.getSetCookie())

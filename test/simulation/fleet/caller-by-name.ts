@@ -87,7 +87,7 @@ export class CallerByName {
     const call = new BalancedCall(this.#balancer, { method, resource, hasIdempotencyKey: false, session: null });
     const judged = this.#promise.begin(method);
     let isRetry = false;
-    for (let goesOn = true; goesOn; ) {
+    for (let goesOn = true; goesOn;) {
       const address = call.url('/', '').slice('http://'.length);
       const request = { fromHost: this.#host, address, mark: call.target.mark, isBad };
       const { outcome, isSilent, arrivesAt } = deliver(truth, request, this.#random);

@@ -166,7 +166,7 @@ export class Place {
 
   /** Returns since when spells of these kinds have followed each other without a gap, or infinity if none lasts. */
   unbrokenSinceMs(kinds: readonly SpellKind[]): number {
-    for (let sinceMs = Infinity; ; ) {
+    for (let sinceMs = Infinity; ;) {
       const earlierMs = this.since(sinceMs, kinds)[0]?.fromMs ?? sinceMs;
       if (earlierMs >= sinceMs) return sinceMs;
       sinceMs = earlierMs;

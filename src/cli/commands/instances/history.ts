@@ -126,7 +126,7 @@ async function read(
   const changes: PastChange[] = [];
   // An event at the boundary of two pages can be on both.
   const events = new Map<number, ClusterEvent>();
-  for (let before: number | undefined; ; ) {
+  for (let before: number | undefined; ;) {
     const page = await readPage({ before, limit: Math.min(maxLimit, limit - changes.length) });
     for (const change of page.changes) changes.push(change);
     for (const event of page.cluster_events ?? []) events.set(event.number, event);

@@ -89,7 +89,7 @@ async function read(calls: RegistryCalls, filter: InstanceFilter, offset: number
   const { value: first, copy_age: firstAge } = await calls.list({ ...page(0), ...(offset > 0 ? { offset } : {}) });
   let copyAge = firstAge;
   const records = [...first.instances];
-  for (let cursor = first.next; cursor !== null && records.length < limit; ) {
+  for (let cursor = first.next; cursor !== null && records.length < limit;) {
     const { value, copy_age } = await calls.list({ ...page(records.length), cursor });
     for (const record of value.instances) records.push(record);
     if (copy_age !== undefined) copyAge = Math.max(copyAge ?? 0, copy_age);

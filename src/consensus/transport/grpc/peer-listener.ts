@@ -171,7 +171,7 @@ export class PeerListener {
       if (invited) return invited(secure);
       stream.complete();
       this.#handshakes.delete(socket);
-      // Node 24 with OpenSSL 3.6 reports no ALPN protocol for clients on Node 20, and would reject their HTTP/2.
+      // OpenSSL 3.6 reports no ALPN protocol for a member of 0.8.0 on Node.js 20, whose HTTP/2 would then be rejected.
       secure.alpnProtocol = 'h2';
       this.#accept(secure);
     });

@@ -9,7 +9,7 @@ import {
   sign,
 } from 'node:crypto';
 import { isIP } from 'node:net';
-import { shortenIpv6 } from '../../../shared/base/parse-url.ts';
+import { shortenIpv6 } from '../../../shared/base/short-ipv6.ts';
 import * as der from './der.ts';
 
 /** The order n of the curve P-256 (NIST SP 800-186, section 3.2.1.3). */

@@ -23,7 +23,7 @@ export class ShortHandshake extends Duplex {
     super({ allowHalfOpen: false });
     this.#socket = socket;
     this.#bytesLeft = maxBytes;
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       this.#bytesLeft -= bytes.length;
       if (this.#bytesLeft < 0) exceeded();
       else if (!this.#pushToReader(bytes)) socket.pause();

@@ -140,7 +140,7 @@ export abstract class ArchiveReader {
       }
       // The page may have been merged into another page, or have been split, since its index row was read.
       const events: RegistryEvent[] = [];
-      for (let next = firstRevision; next <= lastRevision; ) {
+      for (let next = firstRevision; next <= lastRevision;) {
         const other = (await this.read(next))?.filter(({ revision }) => revision >= next);
         if (!other?.length) return null;
         events.push(...other.filter(isKept));

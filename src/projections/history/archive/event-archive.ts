@@ -258,7 +258,7 @@ export class EventArchive extends ArchiveReader {
   async #storeWithAllOwed(count: number): Promise<void> {
     await this.#storeRound(false, count);
     const revisions = this.#owedRevisions();
-    for (let left = Number.POSITIVE_INFINITY; revisions.length > 0 && revisions.length < left; ) {
+    for (let left = Number.POSITIVE_INFINITY; revisions.length > 0 && revisions.length < left;) {
       left = revisions.length;
       await this.#enqueue(async (database) => {
         if ((await this.#prepare(database)) > 0) await this.#writeOwed(database, revisions);

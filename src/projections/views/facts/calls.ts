@@ -1,6 +1,5 @@
 /** Finds the facts about failing calls, to the service and from it. Each of them names the callers that have reported it. */
 
-import { groupBy } from '../../../shared/base/groups.ts';
 import { filtering, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { counted } from '../../../shared/base/text/formats.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
@@ -174,7 +173,7 @@ export function* findingFailingLinks(records: CallScene, caller: string): Sliced
   return links;
 }
 
-const byCalled = (all: Reports) => groupBy(all, ({ name }) => name);
+const byCalled = (all: Reports) => Map.groupBy(all, ({ name }) => name);
 
 /** The calls to some instances do not stand for all calls to a service. */
 function nameOfCalled({ catalog }: CallRecords, called: string, some: Reports): string {

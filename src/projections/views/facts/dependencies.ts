@@ -1,6 +1,5 @@
 /** Finds the facts about the dependencies of a service. */
 
-import { groupBy } from '../../../shared/base/groups.ts';
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { type Phrase, phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import type { EnvironmentVerdict } from '../../../shared/model/verdict.ts';
@@ -45,7 +44,7 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts, known:
       verdict.state === 'failing_calls' && known.some(({ seen, service }) => seen === 'calls' && service === name);
     if (state && !isKnown) stated.push({ ...state, name });
   }
-  const states = [...groupBy(stated, ({ text }) => text).values()].slice(0, maxReasons).map((group): FoundFact => {
+  const states = [...Map.groupBy(stated, ({ text }) => text).values()].slice(0, maxReasons).map((group): FoundFact => {
     const [all, state] = [group.map(({ name }) => name), group[0]];
     const subject = all.length > 1 ? `dependencies ${listOf(all)} are` : `dependency ${all[0]} is`;
     return {

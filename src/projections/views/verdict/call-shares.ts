@@ -1,6 +1,5 @@
 /** States how many calls have failed. Each call counts once, and a share names the callers and instances that it covers. */
 
-import { groupBy } from '../../../shared/base/groups.ts';
 import { counted, formatList } from '../../../shared/base/text/formats.ts';
 import { type CallFailure, callFailures, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { instanceLabel, isGeneratedId } from '../../../shared/replicated/nodes/instance-names.ts';
@@ -23,7 +22,7 @@ const outcomes: Readonly<Partial<Record<CallFailure, string>>> = {
 
 /** Returns a clause such as "41 of 41 calls from portal and shop to billing-1 got 503". */
 export function describeShare(catalog: ReadonlyCatalog, all: Reports, called: string): string {
-  const callers = [...groupBy(all, ({ caller }) => caller.name)].sort(([one], [other]) => (one < other ? -1 : 1));
+  const callers = [...Map.groupBy(all, ({ caller }) => caller.name)].sort(([one], [other]) => (one < other ? -1 : 1));
   const names = callers.map(([name, own]) => nameReporters(catalog, name, own));
   return `${formatShare(all)} from ${listOf(names)} to ${called} ${nameFailures(all)}`;
 }
@@ -49,7 +48,7 @@ export function nameFailures(all: Reports): string {
 
 /** Returns what the same callers have reported about the listed instances of the service at which all calls have worked. */
 export function findWorkingCalls({ calls, catalog }: CallRecords, failing: Reports): StoredCallReport[] {
-  return [...groupBy(failing, callerKeyOf).values()].flatMap((own) => {
+  return [...Map.groupBy(failing, callerKeyOf).values()].flatMap((own) => {
     const { caller, name: called, calledIn } = own[0] as StoredCallReport;
     const fromMs = Math.min(...own.map(({ reportedMs }) => reportedMs));
     // The later calls to a failing instance belong to another period than its failures.

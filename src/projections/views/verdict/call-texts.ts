@@ -1,6 +1,6 @@
 /** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
 
-import { append, groupBy } from '../../../shared/base/groups.ts';
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { counted } from '../../../shared/base/text/formats.ts';
 import { type CallerShortage, isAlarming, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
@@ -108,7 +108,7 @@ export function* describingCalls(
 /** Returns the sentences on the callers that are at fault themselves, because they are cut off or have a shortage. */
 export function sentencesOnCallers(catalog: ReadonlyCatalog, cutOff: Reports, short: Reports): string[] {
   const describe = (all: Reports, say: (some: StoredCallReport[], services: string) => string) => {
-    const byCaller = groupBy(all, callerKeyOf);
+    const byCaller = Map.groupBy(all, callerKeyOf);
     const sentences = [...byCaller.values()].slice(0, maxSentences).map((some) => {
       const { caller, address } = some[0] as StoredCallReport;
       return `The caller ${labelIn(catalog, caller)} at ${address} ${say(some, listOf(distinct(some.map(({ name }) => name))))}.`;

@@ -1,6 +1,6 @@
 /** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/calls-reference.md). */
 
-import { append, groupBy } from '../../../shared/base/groups.ts';
+import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import {
   type CallReports,
@@ -250,7 +250,7 @@ function* addingHosts({ findings, catalog }: Weighing): Sliced<void> {
   const hosts = new Map<string, FailingHost>();
   for (const [service, all] of [...findings]) {
     const placed: CallFinding[] = [];
-    for (const [environment, own] of groupBy(all, (each) => each.environment ?? assumedEnvironment)) {
+    for (const [environment, own] of Map.groupBy(all, (each) => each.environment ?? assumedEnvironment)) {
       const hostNamed = (name: string): FailingHost => {
         const host = hosts.get(`${environment} ${name}`) ?? { name, services: new Set() };
         hosts.set(`${environment} ${name}`, host);

@@ -74,7 +74,7 @@ export class DependencySearch {
   async follow(first: Trouble | undefined): Promise<readonly FailedDependency[]> {
     const chain: FailedDependency[] = [];
     const visited = first ? [first.instance.registration.name] : [];
-    for (let trouble = first; trouble; ) {
+    for (let trouble = first; trouble;) {
       const found = await this.#findFailedBefore(trouble, new Set(visited));
       if (!found) break;
       chain.push(found);

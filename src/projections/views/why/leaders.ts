@@ -54,7 +54,7 @@ export async function findLeaders(sources: Sources, inquiry: Inquiry, past: Serv
   await reader.run(notingLastChanges(groups, keyOf, past.events.filter((each) => each.revision <= revision).reverse()));
   const from = Math.min(revision, (past.events[0]?.revision ?? Number.POSITIVE_INFINITY) - 1);
   const batches = reader.walk({ service, budget: { left: budgetOfSearch }, from, direction: -1 });
-  for (let read = 0; read < maxEvents && !isComplete(); ) {
+  for (let read = 0; read < maxEvents && !isComplete();) {
     const step = await batches.next();
     if (step.done) break;
     read += step.value.events.length;

@@ -16,15 +16,7 @@ import { graceMs } from '../../roster/roster.ts';
  * - `unconfirmed`: its source was not renewed, or reported its status as unknown.
  */
 export type LossKind =
-  | 'crash'
-  | 'check'
-  | 'heartbeats'
-  | 'drain'
-  | 'stop'
-  | 'restart'
-  | 'unchecked'
-  | 'reported'
-  | 'unconfirmed';
+  'crash' | 'check' | 'heartbeats' | 'drain' | 'stop' | 'restart' | 'unchecked' | 'reported' | 'unconfirmed';
 
 /** A period in which one instance did not serve. */
 export interface Loss {
@@ -46,8 +38,7 @@ export interface Loss {
 
 /** An event of the service, or a time at which its roster changed without one. */
 export type Moment =
-  | RegistryEvent
-  | { readonly atMs: number; readonly revision: number; readonly instance?: undefined };
+  RegistryEvent | { readonly atMs: number; readonly revision: number; readonly instance?: undefined };
 
 export const nameOf = ({ instance }: Loss): string => instance.registration.name;
 

@@ -111,7 +111,7 @@ async function readFailures(
   const batches = reader.walk({ ...walk, isNeeded: (revision, history) => history.classAt(revision) !== 'calm' });
   // A check that was failing before a restart of the registry fails again after it, which is no new failure.
   const failing = new Set<number>();
-  for (let read = 0; read < maxEvents; ) {
+  for (let read = 0; read < maxEvents;) {
     const step = await batches.next();
     if (step.done) return { failures, isComplete: step.value };
     const { events, skipped = 0 } = step.value;

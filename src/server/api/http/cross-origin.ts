@@ -1,6 +1,5 @@
 import type { FastifyInstance } from 'fastify';
 import { isLoopback } from '../../../shared/base/loopback.ts';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 
 /**
  * `Content-Type` is omitted on purpose. Browsers cache the result of a preflight, which must not allow a write to the
@@ -75,9 +74,9 @@ function isServedByMember(
   memberAddresses: readonly string[],
   allowedHosts: readonly string[],
 ): boolean {
-  const [page, own, ...others] = [origin, ...memberAddresses].map((address) => parseUrl(address));
+  const [page, own, ...others] = [origin, ...memberAddresses].map((address) => URL.parse(address));
   if (!page || !own) return false;
-  const isHere = isSameHost(page.hostname, parseUrl(target)?.hostname ?? '');
+  const isHere = isSameHost(page.hostname, URL.parse(target)?.hostname ?? '');
   const isNamed = ({ hostname }: URL) => hostname === page.hostname || allowedHosts.includes(page.hostname);
   return [own, ...others].some(
     (member) =>

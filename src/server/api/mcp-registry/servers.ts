@@ -1,5 +1,4 @@
 import semver from 'semver';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { cursorAfter } from '../../../shared/model/queries/cursor.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
@@ -43,7 +42,7 @@ export async function* serversByService(call: Call, from?: string, services?: st
   const updatedAt = await readChangeTimes(call, services);
   const versions = new Map<string, Server>();
   let name = '';
-  for (let cursor: string | null = from ? cursorAfter({ name: from, id: '' }) : ''; cursor !== null; ) {
+  for (let cursor: string | null = from ? cursorAfter({ name: from, id: '' }) : ''; cursor !== null;) {
     // The query has no filter for the status, because with a second filter each page would count all matches.
     const query: ListQuery = { interface: 'MCP', services, cursor, limit: maxLimit };
     const { instances, next } = (await call.run(operations.list, query)).value;
@@ -67,7 +66,7 @@ function serverOf(record: InstanceRecord, updatedAt: string): Server | [] {
   const address = interfaces.MCP ?? '';
   if (rank === never || version.length > maxVersionCharacters || address.length > maxUrlCharacters) return [];
   // Editors replace variables in braces, which could send a user's secrets to the server.
-  if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !parseUrl(address)) return [];
+  if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !URL.parse(address)) return [];
   const url = address.replace(/^https?/i, (scheme) => scheme.toLowerCase());
   const description = descriptionIn(metadata) ?? '';
   const usesSse = metadata.mcp_transport === 'sse' || /^[^?#]*[^/]\/sse\/?([?#]|$)/.test(url);

@@ -1,6 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { isLoopback } from '../../../shared/base/loopback.ts';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { sendError } from '../http/error-responses.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
@@ -58,7 +57,7 @@ function sendRpcError(reply: RestReply, code: number, message: string): RestRepl
 /** MCP requires 403 for a web page of another origin. Editors are allowed: their origins have schemes of their own. */
 function refuseForeignPages({ headers: { origin = '', host } }: RestRequest): void {
   if (!/^(https?:|null$)/i.test(origin)) return;
-  const page = parseUrl(origin);
+  const page = URL.parse(origin);
   if (page && (page.host === host || isLoopback(page.hostname))) return;
   const message =
     'Web pages of other origins cannot use MCP here. Connect from a program, without the header "Origin".';

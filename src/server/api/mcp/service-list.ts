@@ -154,7 +154,7 @@ async function* otherRows(
     // The registry makes a verdict for each service of a page, so a longer page would be wasted.
     limit: servicesPerPage + 1,
   };
-  for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
+  for (let cursor: string | null = query.cursor ?? ''; cursor !== null;) {
     const { value, copy_age } = await reader.run(operations.catalog, { ...conditions, cursor });
     const { services, next } = value;
     for (const { name, status, verdict, instances_unhealthy } of services) {

@@ -57,7 +57,7 @@ async function instanceThatIsUp(
   const isNearest = wanted.datacenter === nearestDatacenter;
   const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
   const untilMs = performance.now() + timeoutMs;
-  for (let result = await findReached(reader, query); ; ) {
+  for (let result = await findReached(reader, query); ;) {
     const running = meantByName(result.reached).filter(isTakenAsUp);
     const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
     const waitMs = Math.floor(untilMs - performance.now());

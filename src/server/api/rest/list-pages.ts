@@ -14,7 +14,7 @@ export async function* listPages(
   filter: InstanceFilter,
 ): AsyncGenerator<ReadResponse<InstancePage>, void> {
   let oldest = 0;
-  for (let cursor: string | null = ''; cursor !== null; ) {
+  for (let cursor: string | null = ''; cursor !== null;) {
     const page: ReadResponse<InstancePage> = await list({ ...filter, limit: maxLimit, cursor });
     if (page.revision < oldest) {
       throw new RegistryError(

@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { forwardedPrefix } from '../http/forwarded-prefix.ts';
 import type { ServedRoute } from '../http/route.ts';
@@ -22,7 +21,9 @@ export class ProtectedResource {
     this.#hasTls = hasTls;
     this.#configured = providers
       .flatMap(({ audiences }) => audiences)
-      .filter((audience) => /^https?:\/\/[\w.:[\]-]+(\/[\w.~%-]+)*\/mcp$/.test(audience) && parseUrl(audience) !== null)
+      .filter(
+        (audience) => /^https?:\/\/[\w.:[\]-]+(\/[\w.~%-]+)*\/mcp$/.test(audience) && URL.parse(audience) !== null,
+      )
       .map((audience) => audience.slice(0, -mcpPath.length));
   }
 

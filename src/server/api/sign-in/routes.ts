@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { safeParse } from '../../../shared/replicated/validation/safe-parse.ts';
 import { clientOf } from '../admission/client-address.ts';
@@ -22,7 +21,7 @@ const client = z.object({
   redirect_uri: z
     .string()
     .max(1_000)
-    .refine((text) => /^https?:\/\/[^?#]+\/ui\/$/.test(text) && parseUrl(text) !== null),
+    .refine((text) => /^https?:\/\/[^?#]+\/ui\/$/.test(text) && URL.parse(text) !== null),
 });
 
 const startBody = client.extend({ asks_again: z.boolean().optional() });

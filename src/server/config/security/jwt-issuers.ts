@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { isObject } from '../../../shared/base/is-object.ts';
 import { isLoopback } from '../../../shared/base/loopback.ts';
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 import { environmentProblem, isEnvironmentPattern, longName } from '../../../shared/replicated/environment-names.ts';
 import { nodeNames } from '../../../shared/replicated/nodes/nodes.ts';
 import {
@@ -15,7 +14,7 @@ import { describeMistake } from './jwt-rule-messages.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
-  const url = parseUrl(text);
+  const url = URL.parse(text);
   return url?.protocol === 'https:' || (url?.protocol === 'http:' && isLoopback(url.hostname));
 }
 

@@ -1,4 +1,3 @@
-import { parseUrl } from '../../../shared/base/parse-url.ts';
 /** This file decides whose signatures each JWT rule accepts (docs/workloads.md). */
 
 /** Where a member gets the public keys for a rule. Without `keys`, the issuer's OpenID configuration names them. */
@@ -40,7 +39,7 @@ export function keySourceOf(rule: KeySource, rules: readonly KeySource[]): KeySo
 
 /** Returns `undefined` for the path of a file. */
 function parseOrigin(source: string): string | undefined {
-  return /^https?:\/\//i.test(source) ? parseUrl(source)?.origin : undefined;
+  return /^https?:\/\//i.test(source) ? URL.parse(source)?.origin : undefined;
 }
 
 /**

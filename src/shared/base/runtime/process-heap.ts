@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os';
-import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const mebibyte = 1024 * 1024;
@@ -139,7 +139,7 @@ export function whenHeapIsNearlyFull(relieve: (isUrgent: boolean) => void): () =
   let inRow = 0;
   let lastMs = Number.NEGATIVE_INFINITY;
   const observer = new PerformanceObserver((collections) => {
-    const entries = collections.getEntries() as (PerformanceEntry & { readonly detail: NodeGCPerformanceDetail })[];
+    const entries = collections.getEntries() as (PerformanceEntry & { readonly detail: { kind: number } })[];
     const complete = entries.filter(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR);
     if (complete.length === 0) return;
     const used = usedByLongLived() / longLivedBytes;

@@ -96,7 +96,7 @@ export class Scanner {
 
   #string(start: number): string {
     let value = '';
-    for (this.#position++; ; ) {
+    for (this.#position++; ;) {
       const next = this.#text[this.#position];
       if (next === '"') break;
       if (next === undefined || next === '\n') {

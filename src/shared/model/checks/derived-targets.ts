@@ -3,7 +3,6 @@
  * so an update of the interface must derive it again.
  */
 
-import { parseUrl } from '../../base/parse-url.ts';
 import { checkKinds } from '../../replicated/checks/check-kinds.ts';
 import type { CheckBody } from '../../replicated/checks/checks.ts';
 import { endpointOf, endpointsOf, endpointText } from '../../replicated/endpoints.ts';
@@ -24,14 +23,14 @@ export function derivedTarget({ type, target }: CheckBody, interfaces: Interface
     const endpoint = endpointsOf(interfaces).find((each) => !rule.interface || each.type === rule.interface);
     return endpoint && endpointText(endpoint);
   }
-  const base = parseUrl(interfaces[rule.interface] ?? '');
+  const base = URL.parse(interfaces[rule.interface] ?? '');
   if (!base || !/^https?:$/.test(base.protocol) || !endpointOf(base.origin)) return undefined;
   // The user and the password of an interface are omitted, because no target may have them.
-  return parseUrl(base.origin + (target || base.pathname + base.search + base.hash))?.href;
+  return URL.parse(base.origin + (target || base.pathname + base.search + base.hash))?.href;
 }
 
 /** Returns the checks that a client could have sent to get this stored check from an interface. */
 export function possibleBodies({ type, target = '' }: CheckBody): readonly CheckBody[] {
-  const url = checkKinds[type].target?.form === 'url' ? parseUrl(target) : null;
+  const url = checkKinds[type].target?.form === 'url' ? URL.parse(target) : null;
   return url ? [{ type }, { type, target: url.href.slice(url.origin.length) }] : [{ type }];
 }

@@ -1,5 +1,4 @@
 import { isLoopback } from '../../base/loopback.ts';
-import { parseUrl } from '../../base/parse-url.ts';
 import { hideSecrets } from '../../replicated/secrets.ts';
 
 export interface AddressUse {
@@ -81,7 +80,7 @@ function parsedHost(host: string): string | null {
   if (/^[a-z][a-z\d-]*(\.[a-z][a-z\d-]*)*$/.test(host)) return host;
   // An IPv6 zone such as %eth0 is removed first, because URLs do not allow zones.
   const url = `http://${host.replace(/%[^\]]*\]$/, ']')}`;
-  return parseUrl(url)?.hostname.replace(/\.$/, '') ?? null;
+  return URL.parse(url)?.hostname.replace(/\.$/, '') ?? null;
 }
 
 function isUnspecified(parsed: string): boolean {

@@ -1,6 +1,6 @@
 /** Which instances xDS can offer to its clients. The xDS server, the registration warnings and the web UI share this rule. */
 
-import { shortenIpv6 } from '../../base/parse-url.ts';
+import { shortenIpv6 } from '../../base/short-ipv6.ts';
 import { type Endpoint, endpointOf } from '../../replicated/endpoints.ts';
 
 /**

@@ -184,7 +184,6 @@ function parseUrl(
   const interfaceType = rule.interface;
   const base = interfaces[interfaceType] ?? '';
   const [given, relativeTo] = target?.startsWith('/') ? [target, base] : [target || base];
-  // In Node.js 20, `URL.canParse` rejects a host such as `bücher.test` once the JIT compiler has optimized its caller.
   const url = URL.parse(given, relativeTo);
   if (url?.username || url?.password) {
     throw wrong('target', 'contains a user or password, which probes do not send. Send credentials in headers');

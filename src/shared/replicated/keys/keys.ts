@@ -52,14 +52,7 @@ export type KeyOperation =
  * `not-holder`.
  */
 export type FailureCause =
-  | 'missing'
-  | 'exists'
-  | 'stale'
-  | 'too-many'
-  | 'invalid-session'
-  | 'locked'
-  | 'lock-delay'
-  | 'not-holder';
+  'missing' | 'exists' | 'stale' | 'too-many' | 'invalid-session' | 'locked' | 'lock-delay' | 'not-holder';
 
 export interface KeysQuery {
   readonly key: string;

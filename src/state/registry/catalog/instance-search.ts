@@ -123,8 +123,7 @@ export class InstanceSearch {
   *#withMatches(filter: VisibleFilter, count: MatchCount, page: Page): Iterable<ListedService> {
     const { names } = this.#catalog;
     let position = lowerBound(names, page.after?.name ?? '');
-    for (let name = names[position]; name !== undefined && page.passes(name, count.of(name)); )
-      name = names[++position];
+    for (let name = names[position]; name !== undefined && page.passes(name, count.of(name));) name = names[++position];
     if (position === names.length) return;
     for (const service of this.inOrder(filter, names[position])) if (count.of(service.name) > 0) yield service;
   }

@@ -56,7 +56,7 @@ export class SortedEntries {
     if (!query.folders) return this.#entries.slice(start, end);
     const { separator, omittedPrefix } = query.folders;
     const found: KeyEntry[] = [];
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const entry = this.#entries[at] as KeyEntry;
       const isOmitted = omittedPrefix !== undefined && entry.key.startsWith(omittedPrefix);
       const skipped = isOmitted ? omittedPrefix : folderOf(entry.key, query.key, separator);

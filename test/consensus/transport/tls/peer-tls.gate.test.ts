@@ -269,7 +269,7 @@ describe('a server', () => {
     const chain = { ...tls, cert: String(tls.cert).repeat(10) };
     const socket = connectTls({ ...clientOptions(chain, 'b'), host: '127.0.0.1', port: world.portOf('b') });
     const received: Buffer[] = [];
-    socket.on('error', () => {}).on('data', (bytes) => received.push(bytes));
+    socket.on('error', () => {}).on('data', (bytes: Buffer) => received.push(bytes));
     await once(socket, 'close');
     expect(received).toStrictEqual([]);
     expect(b.heard.refusals).toHaveLength(1);
@@ -405,7 +405,7 @@ async function dividing(port: number): Promise<Duplex> {
       done(null);
     },
   });
-  socket.on('data', (bytes) => stream.push(bytes));
+  socket.on('data', (bytes: Buffer) => stream.push(bytes));
   return stream;
 }
 

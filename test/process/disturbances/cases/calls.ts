@@ -1,6 +1,5 @@
 /** Calls by name meet a broken, a hanging or a drained instance. Each case runs with every HTTP library. */
 
-import { parseUrl } from '../../../../src/shared/base/parse-url.ts';
 import { until } from '../../released-packages/load.ts';
 import { type Library, libraries, type Reply } from '../callers.ts';
 import type { Counts } from '../measures.ts';
@@ -53,7 +52,7 @@ const linkIn = ({ location, url, text }: Reply): string => (location ? new URL(l
 function following(...request: Parameters<Send>): Call {
   return async (send) => {
     const reply = await send(...request);
-    return parseUrl(linkIn(reply)) ? send('GET', linkIn(reply)) : reply;
+    return URL.parse(linkIn(reply)) ? send('GET', linkIn(reply)) : reply;
   };
 }
 

@@ -13,12 +13,12 @@ make_debian() {
   rm -rf debian/{var/cache/apt/archives/*.deb,var/lib/apt/lists/*_*,usr/share/{doc,man,locale}}
 }
 
-# This image stands for node:24-bookworm-slim.
+# This image stands for node:26-bookworm-slim.
 make_base_image() {
   local image root
   image=$(buildah from scratch) && root=$(buildah mount "$image")
   cp -a debian/. "$root"
-  install "$(npx --yes --package=node@24 -- node --print process.execPath)" "$root/usr/local/bin/node"
+  install "$(npx --yes --package=node@26 -- node --print process.execPath)" "$root/usr/local/bin/node"
   cp -r "$(dirname "$(readlink -f "$(command -v npm)")")/.." "$root/usr/local/lib/npm"
   ln -s ../lib/npm/bin/npm-cli.js "$root/usr/local/bin/npm"
   chroot "$root" useradd --uid 1000 --user-group --create-home node

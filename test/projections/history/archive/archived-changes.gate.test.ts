@@ -46,7 +46,7 @@ afterEach(async () => {
 
 async function revisions(query: HistoryQuery): Promise<number[]> {
   const found: number[] = [];
-  for (let before: number | null | undefined; before !== null; ) {
+  for (let before: number | null | undefined; before !== null;) {
     const { page } = await history.search({ ...query, before });
     expect(page.begins_after).toBe(390);
     found.push(...page.changes.map(({ revision }) => revision));

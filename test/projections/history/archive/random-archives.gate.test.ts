@@ -102,7 +102,7 @@ class World {
     });
     const expected = matching.map(({ revision }) => revision).reverse();
     const found: number[] = [];
-    for (let before: number | null | undefined; before !== null; ) {
+    for (let before: number | null | undefined; before !== null;) {
       const { page } = await this.#history.search({ ...query, before });
       found.push(...page.changes.map(({ revision }) => revision));
       const due = expected.filter((revision) =>

@@ -25,7 +25,7 @@ let child: ChildProcess | undefined;
 afterEach(() => child?.kill('SIGKILL'));
 
 it('a process whose heap is nearly full closes the connections of its clients, and goes on', async () => {
-  const options = ['--max-old-space-size=128', '--import', './scripts/run-typescript.mjs', '--input-type=module'];
+  const options = ['--max-old-space-size=128', '--input-type=module'];
   child = spawn(process.execPath, [...options, '--eval', server], { cwd: project, stdio: ['ignore', 'pipe', 'pipe'] });
   const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream });
   const port = await new Promise((resolve) => lines.once('line', resolve));

@@ -114,7 +114,7 @@ test('a request with too many headers is rejected, and most of them are not kept
     return response.statusCode;
   };
   expect([await ask(100), await ask(101)]).toEqual([200, 400]);
-  // Node 24 rejects it by itself.
+  // Node.js rejects it by itself.
   expect([400, 431]).toContain(await ask(1_500));
   expect(kept.slice(0, 2)).toEqual([100, 101]);
   expect(kept[2] ?? 0).toBeLessThan(150);

@@ -143,7 +143,7 @@ function python(module: string, debianPackage: string): OtherClient {
         async call({ cancelAfter, ...call }) {
           child.stdin.write(`${JSON.stringify({ ...call, cancels: cancelAfter !== undefined })}\n`);
           void cancelAfter?.then(() => child.stdin.write('\n'));
-          return JSON.parse((await lines.next()).value);
+          return JSON.parse(String((await lines.next()).value));
         },
       };
     },

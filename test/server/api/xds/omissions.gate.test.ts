@@ -42,7 +42,7 @@ async function newRegistry() {
 
 async function receiveAll(stream: RawXdsStream, names: readonly string[]): Promise<RawXdsStream> {
   stream.ask('assignment', names);
-  for (let received = 0; received < names.length; ) received += Object.keys((await stream.next()).resources).length;
+  for (let received = 0; received < names.length;) received += Object.keys((await stream.next()).resources).length;
   return stream;
 }
 

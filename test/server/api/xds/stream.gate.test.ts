@@ -124,7 +124,7 @@ test('a response that stays unread counts against the budget', async () => {
 test('a stream can have 1,000 names, and ends when it asks for more', async () => {
   const xds = await serve();
   const stream = xds.open().ask('assignment', namesUpTo(maxNames));
-  for (let received = 0; received < maxNames; ) received += Object.keys((await stream.next()).resources).length;
+  for (let received = 0; received < maxNames;) received += Object.keys((await stream.next()).resources).length;
   expect(await stream.ask('assignment', namesUpTo(maxNames + 1)).end()).toMatchObject({
     code: status.RESOURCE_EXHAUSTED,
     message: expect.stringContaining('1001 names, and the limit is 1000'),

@@ -33,7 +33,7 @@ test('prefers the flag to NODE_OPTIONS, as Node.js does', () => {
   const program =
     "import { heapLimitBytes } from './src/shared/base/runtime/process-heap.ts'; console.log(heapLimitBytes)";
   const flags = ['--max-old-space-size=128', '--max-semi-space-size=32', '--input-type=module'];
-  const output = execFileSync(process.execPath, [...flags, '--import', './scripts/run-typescript.mjs', '-e', program], {
+  const output = execFileSync(process.execPath, [...flags, '-e', program], {
     env: { ...process.env, NODE_OPTIONS: '--max-old-space-size=200' },
   });
   expect(Number(output)).toBe((128 + 48) * mebibyte);
@@ -55,7 +55,7 @@ test.each([
     }
     console.log(String(young > 0.99 * waiting.length));`;
   const flags = ['--allow-natives-syntax', '--max-semi-space-size=1', '--no-concurrent-recompilation'];
-  const loader = ['--input-type=module', '--import', './scripts/run-typescript.mjs'];
+  const loader = ['--input-type=module'];
   expect(execFileSync(process.execPath, [...flags, ...loader, '-e', program], { encoding: 'utf8' })).toBe(
     `${isYoung}\n`,
   );

@@ -20,12 +20,12 @@ function semiSpaceMiB(preparation: string, nodeOptions = '', requests = 40_000):
       sizes.push(young.space_used_size + young.space_available_size);
     }
     console.log(String(sizes.sort((a, b) => a - b)[sizes.length / 2]));`;
-  const flags = ['--input-type=module', '--import', './scripts/run-typescript.mjs'];
+  const flags = ['--input-type=module'];
   const env = { ...process.env, NODE_OPTIONS: nodeOptions };
   return Math.ceil(Number(execFileSync(process.execPath, [...flags, '-e', program], { env })) / 2 ** 20);
 }
 
-test('a small process has the young generation of Node.js 20 on every version', () => {
+test('a small process keeps a young generation of the usual size', () => {
   expect(semiSpaceMiB('limitYoungGeneration()')).toBe(16);
 });
 

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { parseUrl } from '../../../../src/shared/base/parse-url.ts';
 import { checkInterface } from '../../../../src/shared/replicated/validation/interfaces.ts';
 
 test('accepts the same REST addresses as the URL parser', () => {
@@ -19,6 +18,6 @@ test('accepts the same REST addresses as the URL parser', () => {
     ['', ':0', ':59999', ':65535', ':65536'].map((port) => `http://${host}${port}/v1`),
   );
   expect(addresses.filter((each) => checkInterface('REST', each) === null)).toEqual(
-    addresses.filter((each) => parseUrl(each)),
+    addresses.filter((each) => URL.parse(each)),
   );
 });

@@ -21,7 +21,11 @@ const text = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
 
 /** What a catalog is to answer, found by looking at everything. */
 class NaiveCatalog {
-  constructor(readonly instances: readonly Instance[]) {}
+  readonly instances: readonly Instance[];
+
+  constructor(instances: readonly Instance[]) {
+    this.instances = instances;
+  }
 
   #meets(
     { registration: { name, id, version, interfaces, metadata }, status }: Instance,
@@ -321,7 +325,7 @@ describe('a catalog of thousands', () => {
       after === undefined ? undefined : { name: after, id: '' },
     );
     const slices: number[] = [];
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       looks = 0;
       done = selecting.next().done === true;
       slices.push(looks);

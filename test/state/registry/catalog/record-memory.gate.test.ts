@@ -22,7 +22,7 @@ test.each([
   [128, 12],
   [4_096, 64],
 ])('records that were read do not keep many long registrations in memory: heap of %d MiB', (heapMiB, mostMiB) => {
-  const options = [`--max-old-space-size=${heapMiB}`, '--expose-gc', '--import', './scripts/run-typescript.mjs'];
+  const options = [`--max-old-space-size=${heapMiB}`, '--expose-gc'];
   const keptMiB = execFileSync(process.execPath, [...options, '--input-type=module', '--eval', floodOfUpdates], {
     cwd: join(import.meta.dirname, '../../../..'),
     encoding: 'utf8',

@@ -73,7 +73,7 @@ test('below its feature level, there is no reserve', () => {
 
 test('long sessions of many kinds leave the reserve for short sessions alone, and both reserves are limited', () => {
   const { machine, fill } = start(levelFor.sessionReserves);
-  for (let node = 0; fill({ ...withoutTtl, node: `worker-${node}` }) > 0; ) node++;
+  for (let node = 0; fill({ ...withoutTtl, node: `worker-${node}` }) > 0;) node++;
   expect(fill(withTtl(15))).toBeGreaterThan(3_000);
   expect(machine.state.sessions.used.bytes).toBeLessThanOrEqual(quotaBytes + 6 * 1024 ** 2);
   expect(throughSnapshot(machine.state).sessions.usedOfQuota).toEqual(machine.state.sessions.usedOfQuota);

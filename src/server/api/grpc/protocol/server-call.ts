@@ -155,7 +155,7 @@ export class ServerCall implements StreamListener {
     return new Promise((resolve) => {
       const take = (first: Buffer | null) => {
         const requests = first ? [decode(first)] : [];
-        for (let left = maxBytes; first && requests.length <= maxMore && this.#reader.hasShortMessage(left); ) {
+        for (let left = maxBytes; first && requests.length <= maxMore && this.#reader.hasShortMessage(left);) {
           const message = this.#reader.next() as Buffer;
           left -= message.length;
           requests.push(decode(message));

@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest';
 import { addressFrom, isLoopbackUrl } from '../../../src/shared/base/loopback.ts';
-import { parseUrl } from '../../../src/shared/base/parse-url.ts';
 
-test('parses a URL, also against a base, and returns null for other text', () => {
-  expect(parseUrl('/a', 'http://db:1/b')?.href).toBe('http://db:1/a');
-  expect(['', '/a', 'http://', 'http://db:port'].map((text) => parseUrl(text))).toEqual([null, null, null, null]);
+test('only a whole URL can be one on loopback', () => {
   expect(['http://[::1]:1', 'http://db', 'localhost'].map(isLoopbackUrl)).toEqual([true, false, false]);
 });
 
