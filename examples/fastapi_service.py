@@ -4,8 +4,8 @@ Run: PORT=9000 python3 examples/fastapi_service.py
 """
 
 import os
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import AsyncIterator, Dict
 
 import uvicorn
 from fastapi import FastAPI
@@ -30,7 +30,7 @@ app.router.lifespan_context = registered
 
 
 @app.get("/greet/{name}")
-async def greet(name: str) -> Dict[str, str]:
+async def greet(name: str) -> dict[str, str]:
     return {"greeting": f"Hello {name}"}
 
 

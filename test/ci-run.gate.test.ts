@@ -38,13 +38,16 @@ function runGate(parameters: readonly string[], { failing = 'no call' } = {}) {
   const log = join(directory, 'calls');
   const write = (name: string, body: string) =>
     writeFileSync(join(directory, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
+  const record = (name: string) =>
+    `echo "${name} $*" | tee -a "$CALLS"; [ -z "$PYTHON" ] || echo "${name} $*" >>"$CALLS-with-packages"`;
+  const read = (path: string) => (existsSync(path) ? readFileSync(path, 'utf8') : '');
   try {
     for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3', 'go'])
-      write(name, `echo "${name} $*" | tee -a "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
+      write(name, `${record(name)}; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
     write('id', 'echo 0');
     const env = { PATH: `${directory}${delimiter}${process.env.PATH}`, CALLS: log, FAILING: failing };
     const { status, stdout, stderr } = spawnSync(join(project, '.ci/run'), parameters, { env, encoding: 'utf8' });
-    return { status, stdout, stderr, calls: existsSync(log) ? readFileSync(log, 'utf8') : '' };
+    return { status, stdout, stderr, calls: read(log), callsWithPythonPackages: read(`${log}-with-packages`) };
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -63,9 +66,10 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     [['ui'], ['gate test/ui/']],
     [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
-    const { status, calls } = runGate(parameters);
+    const { status, calls, callsWithPythonPackages } = runGate(parameters);
     expect(status).toBe(0);
     expect(testRunsIn(calls)).toEqual(runs);
+    expect(testRunsIn(callsWithPythonPackages)).toEqual(runs.filter((run) => run !== 'main'));
     expect(calls).toContain('npm ci\n');
     expect(calls).toMatch(/^npm (test|run --silent build)$/m);
     expect(calls.includes('chromium')).toBe(runs.includes('gate test/ui/') || runs.includes('gate'));
@@ -82,7 +86,8 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'apt-get install',
     'npm ci',
     'micromamba',
-    'pip install',
+    '-m venv',
+    'requirements.txt',
     'tsc',
     'typecheck',
     'npm test',

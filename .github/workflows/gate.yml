@@ -37,8 +37,12 @@ jobs:
       - name: Let git read a checkout that belongs to another user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install micromamba, with which the gate installs Consul, Traefik, Prometheus and nginx
-        if: matrix.part != 'ui'
         uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      # The builds of actions/setup-python are for Ubuntu, and this container has Debian.
+      - name: Install Python
+        run: |
+          micromamba create -q -y -p /opt/python -c conda-forge "python=$(cat .python-version)" pip
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - run: .ci/run ${{ matrix.part }}

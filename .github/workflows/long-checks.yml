@@ -30,6 +30,11 @@ jobs:
         uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
+      # The builds of actions/setup-python are for Ubuntu, and this container has Debian.
+      - name: Install Python
+        run: |
+          micromamba create -q -y -p /opt/python -c conda-forge "python=$(cat .python-version)" pip
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - run: .ci/run long
 
   searches:
@@ -60,6 +65,9 @@ jobs:
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
           node-version: 24
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version-file: .python-version
       - name: Install promtool, with which the simulated fleet judges the alerts
         run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends prometheus
       - run: npm ci

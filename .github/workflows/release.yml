@@ -30,6 +30,9 @@ jobs:
       - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
           node-version-file: .node-version
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version-file: .python-version
       - name: Check that the tag names the version of the packages
         run: |
           version=$(node --print 'require("./package.json").version')
@@ -37,8 +40,10 @@ jobs:
             echo "The tag is $GITHUB_REF_NAME, but package.json has the version $version." >&2
             exit 1
           fi
-      - name: Install the tools that build the Python wheel and test the Linux packages
-        run: sudo apt-get update -q && sudo apt-get install -q -y python3-pip python3-setuptools python3-venv python3-wheel debootstrap lintian
+      - name: Install the tools that build the Python wheel
+        run: python3 -m pip install --constraint clients/python/tests/requirements.txt setuptools
+      - name: Install the tools that test the Linux packages
+        run: sudo apt-get update -q && sudo apt-get install -q -y debootstrap lintian
       - run: npm ci
       - run: npm run release -- --check
         env:

@@ -44,13 +44,16 @@ export async function buildWheel(directory: string): Promise<string> {
   });
 }
 
-/** A Python that has what `pyproject.toml` requires for a build. @throws Error that names the packages to install */
+/** A Python that has what `pyproject.toml` requires for a build. @throws Error that says how to install it */
 export async function pythonWithWheel(): Promise<string> {
-  for (const python of [process.env.PYTHON ?? 'python3', '/usr/bin/python3']) {
-    const found = await run(python, ['-c', 'import setuptools, wheel, pip']).catch(() => null);
-    if (found) return python;
+  const python = process.env.PYTHON ?? 'python3';
+  try {
+    await run(python, ['-c', 'import setuptools, pip']);
+    return python;
+  } catch (cause) {
+    const advice = 'Run "pip install -r clients/python/tests/requirements.txt" in an active virtual environment.';
+    throw new Error(`The wheel needs Python 3.15 with pip and setuptools. ${advice}`, { cause });
   }
-  throw new Error('Python has no pip, setuptools and wheel. On Debian: apt-get install python3-pip python3-wheel');
 }
 
 /** Builds in a copy: the build replaces `dist`, from which other programs may run. */

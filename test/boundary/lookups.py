@@ -2,11 +2,10 @@
 
 import json
 import sys
-from typing import Dict, Tuple
 
 from chora_manifest_client import CachedRegistry, ManifestClient
 
-callers: Dict[str, Tuple[ManifestClient, CachedRegistry]] = {}
+callers: dict[str, tuple[ManifestClient, CachedRegistry]] = {}
 
 for line in sys.stdin:
     asked = json.loads(line)

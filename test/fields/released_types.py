@@ -5,7 +5,8 @@ all its fields and once with only the required ones.
 """
 
 import re
-from typing import Any, Iterator, Literal, Union, get_args, get_origin, get_type_hints
+from collections.abc import Iterator
+from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
 import chora_manifest_client as client
 
@@ -14,13 +15,11 @@ from typing import *
 
 from chora_manifest_client import {names}
 
-T = TypeVar("T")
-
-def present(value: Optional[T]) -> T:
+def present[T](value: T | None) -> T:
     assert value is not None
     return value
 
-class Takes(Generic[T]):
+class Takes[T]:
     def take(self, value: T) -> None: ...
 """
 

@@ -1,11 +1,11 @@
-import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 /** The project's own directory. */
 export const projectDirectory = fileURLToPath(new URL('../../', import.meta.url));
 
-const program = process.env.PYTHON ?? 'python3';
+/** The interpreter of all Python programs of the tests. */
+export const python: string = process.env.PYTHON ?? 'python3';
 
 /** Variables that a Python program gets: not those that would lead its client elsewhere. */
 function environment(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
@@ -18,7 +18,7 @@ export function startPython(
   parameters: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): ChildProcessWithoutNullStreams {
-  return spawn(program, parameters, { cwd: projectDirectory, env: environment(env) });
+  return spawn(python, parameters, { cwd: projectDirectory, env: environment(env) });
 }
 
 /**
@@ -52,7 +52,7 @@ export function outputOf(child: ChildProcessWithoutNullStreams, what: string): P
       complaints += piece;
     });
     child.once('error', (cause: NodeJS.ErrnoException) => {
-      const hint = 'These tests need Python 3.9 or newer as "python3", or its path in the variable PYTHON.';
+      const hint = 'These tests need Python 3.15 or newer as "python3", or its path in the variable PYTHON.';
       reject(cause.code === 'ENOENT' ? new Error(hint, { cause }) : cause);
     });
     child.once('close', (code, signal) => {
@@ -62,13 +62,16 @@ export function outputOf(child: ChildProcessWithoutNullStreams, what: string): P
   });
 }
 
-/** Returns a Python that can import these modules. Debian installs its packages only for its own Python. */
-export async function findPythonWith(modules: string): Promise<string> {
-  for (const python of [program, '/usr/bin/python3']) {
-    const found = await promisify(execFile)(python, ['-c', `import ${modules}`]).catch(() => null);
-    if (found) return python;
-  }
-  throw new Error(
-    `Python cannot import ${modules}. On Debian: apt-get install python3-fastapi python3-flask python3-uvicorn python3-httpx`,
-  );
+export const howToInstallPackages: string =
+  'Run "pip install -r clients/python/tests/requirements.txt" in an active virtual environment.';
+
+/** Returns the file of each of these top-level modules, or an empty text if Python does not find it. */
+export function modulePaths(...modules: readonly string[]): string[] {
+  const program =
+    'import importlib.util as u, sys\nfor name in sys.argv[1:]: print(getattr(u.find_spec(name), "origin", ""))';
+  const { stdout } = spawnSync(python, ['-c', program, ...modules], { cwd: projectDirectory, encoding: 'utf8' });
+  const paths = stdout?.split(/\r?\n/) ?? [];
+  return modules.map((_, index) => paths[index] ?? '');
 }
+
+export const hasModules = (...modules: readonly string[]): boolean => modulePaths(...modules).every(Boolean);

@@ -9,7 +9,7 @@ import json
 import logging
 import sys
 import threading
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 import live
 
@@ -23,9 +23,9 @@ class Follower:
     """The events of one watch, and the resulting state."""
 
     def __init__(self) -> None:
-        self.told: List[Tuple[str, str, int]] = []
-        self.listed: Dict[str, str] = {}
-        self.synced_at: List[int] = []
+        self.told: list[tuple[str, str, int]] = []
+        self.listed: dict[str, str] = {}
+        self.synced_at: list[int] = []
         self.revision = -1
 
     def take(self, event: WatchEvent, revision: Any) -> None:
@@ -42,7 +42,7 @@ class Follower:
                 self.listed[key] = event.record["status"]
         self.revision = revision if revision is not None else self.revision
 
-    def report(self) -> Dict[str, Any]:
+    def report(self) -> dict[str, Any]:
         return {"told": list(self.told), "listed": dict(self.listed), "synced_at": list(self.synced_at)}
 
 
@@ -55,11 +55,11 @@ class Breaks(logging.Handler):
         self.count += "the watch was interrupted" in record.getMessage()
 
 
-def listed(registry: Any) -> Dict[str, str]:
+def listed(registry: Any) -> dict[str, str]:
     return {f"{each['name']}/{each['id']}": each["status"] for each in registry.list_services()}
 
 
-async def follow_async(client: ManifestClient, follower: Follower, end: "threading.Event", kept: Dict[str, Any]) -> None:
+async def follow_async(client: ManifestClient, follower: Follower, end: threading.Event, kept: dict[str, Any]) -> None:
     watch: AsyncWatch = client.watch_async(initial=True)
 
     async def take() -> None:
@@ -92,7 +92,7 @@ def main() -> None:
         members = own._calls.members  # a watch at each member, so that each one that is killed has a watch
         members._members = sorted(members._members, key=lambda known: str(known.address) != live.urls()[number])
         threading.Thread(target=follow, args=(own.watch(initial=True), follower), daemon=True).start()
-    kept: Dict[str, Any] = {}
+    kept: dict[str, Any] = {}
     loop = threading.Thread(target=lambda: asyncio.run(follow_async(client, followers[0], end, kept)), daemon=True)
     loop.start()
     with CachedRegistry(client) as cache, client.registered(

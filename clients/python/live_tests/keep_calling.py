@@ -7,7 +7,7 @@ import json
 import sys
 import threading
 import time
-from typing import Any, Dict, List
+from typing import Any
 
 import live
 
@@ -18,7 +18,7 @@ THREADS = 4
 
 def main() -> None:
     end = threading.Event()
-    problems: List[str] = []
+    problems: list[str] = []
     calls = [0] * THREADS
     longest_seconds = [0.0] * THREADS
 
@@ -57,7 +57,7 @@ def main() -> None:
     end.set()
     for thread in threads:
         thread.join()
-    report: Dict[str, Any] = {"calls": sum(calls), "longest_seconds": max(longest_seconds), "problems": problems}
+    report: dict[str, Any] = {"calls": sum(calls), "longest_seconds": max(longest_seconds), "problems": problems}
     print(json.dumps(report))
 
 

@@ -6,7 +6,6 @@ It prints ``started`` when a watch keeps them up to date, and each new set of st
 import json
 import sys
 import threading
-from typing import List, Set
 
 import live
 
@@ -20,9 +19,9 @@ def await_end(end: threading.Event) -> None:
 
 def main() -> None:
     end = threading.Event()
-    counts: Set[int] = set()
-    shown: List[List[str]] = []
-    problems: List[str] = []
+    counts: set[int] = set()
+    shown: list[list[str]] = []
+    problems: list[str] = []
     reads = 0
     with ManifestClient(live.urls(), timeout=10) as client, CachedRegistry(client) as cache:
         cache.get_instances("steady")

@@ -4,13 +4,14 @@ import os
 import sys
 import time
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Callable, List
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
 
-def urls() -> List[str]:
+def urls() -> list[str]:
     """The nodes' REST addresses, from the variable ``MANIFEST_TEST_URLS``."""
     value = os.environ.get("MANIFEST_TEST_URLS")
     if not value:

@@ -5,8 +5,9 @@ import re
 import threading
 import time
 import unittest
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Dict, List, Optional, Set, Tuple
+from typing import Any
 
 import live
 
@@ -61,13 +62,13 @@ class Live(unittest.TestCase):
             self.reader.deregister("live-beat", instance_id)
 
     def test_refusals_name_what_is_wrong(self) -> None:
-        cases: List[Tuple[Dict[str, Any], str, Optional[str]]] = [
+        cases: list[tuple[dict[str, Any], str, str | None]] = [
             (dict(version="one"), "invalid_version", "version"),
             (dict(interfaces={"REST": "not a url"}), "validation_error", "interfaces.REST"),
             (dict(metadata={"environment": "moon"}), "validation_error", "metadata.environment"),
             (dict(metadata={"blob": "x" * 11_000}), "payload_too_large", None),
         ]
-        right: Dict[str, Any] = {"name": "live-wrong", "version": "1.0.0", "interfaces": {"CLI": "x"}}
+        right: dict[str, Any] = {"name": "live-wrong", "version": "1.0.0", "interfaces": {"CLI": "x"}}
         for wrong, code, field in cases:
             with self.subTest(code=code, field=field), self.assertRaises(ValidationError) as caught:
                 self.writer.register(**{**right, **wrong})
@@ -174,12 +175,12 @@ class Live(unittest.TestCase):
         self.assertEqual(found["live-late"]["id"], "l")
 
     def test_the_registry_wakes_whoever_waits(self) -> None:
-        calls: List[Callable[[Callable[[WaitProgress], None]], Any]] = [
+        calls: list[Callable[[Callable[[WaitProgress], None]], Any]] = [
             lambda told: self.reader.wait_for(["manifest", "live-wake-0"], timeout=60, on_progress=told),
             lambda told: asyncio.run(self.reader.wait_for_async(["live-wake-1"], timeout=60, on_progress=told)),
         ]
         for number, call in enumerate(calls):
-            looks: List[WaitProgress] = []
+            looks: list[WaitProgress] = []
             name = f"live-wake-{number}"
             later = threading.Timer(1.5, lambda name=name: self.writer.register(name, "1.0.0", {"CLI": "x"}))
             later.start()
@@ -217,15 +218,15 @@ class Live(unittest.TestCase):
             self.await_ids(cache, set())
             self.assertEqual(live.count_of_reads(), before)
 
-    def await_ids(self, cache: CachedRegistry, ids: Set[str]) -> None:
+    def await_ids(self, cache: CachedRegistry, ids: set[str]) -> None:
         live.await_that(lambda: {each["id"] for each in cache.get_instances("live-memory")} == ids, str(ids))
 
     def test_a_cache_applies_filters_as_the_registry_does(self) -> None:
-        filters: List[Dict[str, Any]] = [
+        filters: list[dict[str, Any]] = [
             {}, {"status": "up"}, {"tag": ["live-m", "live-n"]}, {"interface": "REST"}, {"version": "^1.2"},
             {"metadata": {"live-zones": 1}},
         ]  # fmt: skip
-        shapes: List[Any] = [
+        shapes: list[Any] = [
             ("1.0.0", {}), ("1.2.0", {"tags": ["live-m"]}), ("1.9.0", {"tags": ["live-n", "live-m"]}),
             ("2.0.0", {"live-zones": [1, "b", {"c": 1}]}), ("1.3.0-rc.1", {"live-zones": "1"}),
         ]  # fmt: skip
@@ -278,7 +279,7 @@ class Live(unittest.TestCase):
             async with ManifestClient(live.urls(), timeout=20) as client:
                 async with client.watch_async(name="live-awatch") as events:
                     own_id = await client.register_async("live-awatch", "1.0.0", {"CLI": "x"})
-                    event = await events.__anext__()
+                    event = await anext(events)
                     self.assertEqual((event.type, event.id), ("registered", own_id))
 
         asyncio.run(main())

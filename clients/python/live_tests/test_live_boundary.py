@@ -3,8 +3,9 @@
 import asyncio
 import os
 import unittest
+from collections.abc import Callable
 from contextlib import ExitStack
-from typing import Any, Callable, List, Optional
+from typing import Any
 
 from live import await_that, await_watches, urls
 
@@ -21,21 +22,21 @@ class LiveBoundary(unittest.TestCase):
         self.addCleanup(self.stack.close)
         self.writer = self.connect()
 
-    def connect(self, url: Optional[str] = None) -> ManifestClient:
+    def connect(self, url: str | None = None) -> ManifestClient:
         return self.stack.enter_context(ManifestClient(url or urls(), timeout=30, discover=False))
 
     def put(self, name: str, environment: str, **metadata: Any) -> None:
         metadata["environment"] = environment
         self.writer.register(name, "1.0.0", {"REST": "http://127.0.0.1:9"}, metadata, instance_id=environment, permanent=True)
 
-    def watch(self, client: ManifestClient, name: str, **filters: Any) -> Callable[[List[str]], None]:
+    def watch(self, client: ManifestClient, name: str, **filters: Any) -> Callable[[list[str]], None]:
         """Returns a check that the client gets these ids, and that its cache gets them from the watch alone."""
         cache = self.stack.enter_context(CachedRegistry(client))
         cache.get_instances(name, **filters)
         await_watches(cache)
         [view] = cache._views.values()
 
-        def check(ids: List[str]) -> None:
+        def check(ids: list[str]) -> None:
             self.assertEqual([each["id"] for each in client.get_instances(name, **filters)], ids)
             await_that(lambda: [each["id"] for each in view.get(name, "plain")] == ids, f"the cache has {ids}")
 
@@ -55,7 +56,7 @@ class LiveBoundary(unittest.TestCase):
 
     def test_a_client_without_a_setting_is_in_the_environment_of_its_agent(self) -> None:
         name, client = "live-hosted", self.connect(os.environ["MANIFEST_TEST_AGENT"])
-        choices: List[Callable[[], ServiceRecord]] = [
+        choices: list[Callable[[], ServiceRecord]] = [
             lambda: client.get_service(name),
             lambda: client.resolve([name])[name],
             lambda: client.wait_for([name], 2)[name],

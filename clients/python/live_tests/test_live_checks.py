@@ -4,14 +4,14 @@ import asyncio
 import threading
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, List
+from typing import Any
 
 import live
 
 from chora_manifest_client import Check, ManifestClient
 
 SECRET = "Bearer of-this-test"
-CHECKS: List[Check] = [
+CHECKS: list[Check] = [
     {"type": "http", "target": "/health", "interval": 1, "headers": {"Authorization": SECRET}, "failures_before_critical": 2}
 ]
 

@@ -9,7 +9,7 @@ import ssl
 import unittest
 import urllib.request
 from pathlib import Path
-from typing import Any, List
+from typing import Any
 from unittest import mock
 
 from live import await_that, await_watches, urls
@@ -24,9 +24,8 @@ CLI = {"CLI": "billing"}
 
 
 def as_admin(method: str, path: str, body: Any = None) -> Any:
-    """Without the client, and with the strict checks that are the default from Python 3.13 on."""
+    """Without the client, and with the strict checks of Python's default context."""
     context = ssl.create_default_context(cafile=CA)
-    context.verify_flags |= ssl.VERIFY_X509_STRICT
     headers = {"Authorization": f"Bearer {ADMIN}", "Content-Type": "application/json"}
     request = urllib.request.Request(urls()[1] + path, body and json.dumps(body).encode(), headers, method=method)
     with urllib.request.urlopen(request, context=context, timeout=30) as response:
@@ -86,7 +85,7 @@ class Secured(unittest.TestCase):
                         while any(seen[each["id"]] == each["last_heartbeat"] for each in billing()):
                             await asyncio.sleep(0.05)
                         added = await client.register_async("billing-a", "1.0.0", CLI)
-                        self.assertEqual((next(events).id, (await async_events.__anext__()).id), (added, added))
+                        self.assertEqual((next(events).id, (await anext(async_events)).id), (added, added))
                         await_that(lambda: len(cache.get_instances("billing-a")) == 2, "the cache has the new instance")
             self.assertEqual([each["id"] for each in billing()], [added])
 
@@ -96,7 +95,7 @@ class Secured(unittest.TestCase):
     def test_4_a_call_in_progress_takes_the_new_token(self) -> None:
         replace_token("before")
         send = Member.send
-        deleted: List[None] = []
+        deleted: list[None] = []
 
         def rotate_and_send(*arguments: Any) -> Any:
             if not deleted:

@@ -16,7 +16,7 @@ import time
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from types import SimpleNamespace
-from typing import Any, Dict, List, NamedTuple, Set, Tuple
+from typing import Any, NamedTuple
 from unittest import mock
 
 from support.http_libraries import adapter_of, connection_error_of, sender
@@ -84,7 +84,7 @@ class Server(ThreadingHTTPServer):
         """The tests break connections on purpose."""
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def certificate_for_billing() -> str:
     """Returns a file with a self-signed certificate and its key."""
     if not shutil.which("openssl"):
@@ -100,14 +100,14 @@ def certificate_for_billing() -> str:
 class Httpx(LibraryCase):
     def setUp(self) -> None:
         super().setUp()
-        self.seen: List[Seen] = []
-        self.options: Dict[str, Any] = {}
+        self.seen: list[Seen] = []
+        self.options: dict[str, Any] = {}
         self.host, self.dead = self.serve(), self.bind()[1]
         patch = mock.patch.object(Reporter, "note")
         self.note = patch.start()
         self.addCleanup(patch.stop)
 
-    def bind(self) -> Tuple[socket.socket, str]:
+    def bind(self) -> tuple[socket.socket, str]:
         bound = socket.socket()
         self.addCleanup(bound.close)
         bound.bind(("127.0.0.1", 0))
@@ -129,13 +129,13 @@ class Httpx(LibraryCase):
         address = f"{origin or 'http://' + (self.dead if kind == 'dead' else self.host)}/{kind}"
         self.client.register(name, "1.0.0", {"REST": address}, {SERVED_AS_KEY: mark} if mark else {}, instance_id=kind)
 
-    def failures(self) -> Set[Tuple[str, str]]:
+    def failures(self) -> set[tuple[str, str]]:
         """Returns the instances that the reporter has learned a failure of, with its kind."""
         return {(each.args[1].record["id"], each.args[2]) for each in self.note.call_args_list if each.args[2]}
 
-    def send(self, method: str, urls: List[str], body: Any = None, timeout: float = 30, **headers: str) -> List[Any]:
+    def send(self, method: str, urls: list[str], body: Any = None, timeout: float = 30, **headers: str) -> list[Any]:
         """Makes one call after another. Returns their statuses or errors. ``body`` can be a function that returns it."""
-        results: List[Any] = []
+        results: list[Any] = []
         named = {key.replace("_", "-"): value for key, value in headers.items()}
 
         # A new client knows the current instances, and no earlier failures.
@@ -151,13 +151,13 @@ class Httpx(LibraryCase):
         asyncio.run(run())
         return results
 
-    def call(self, other: str, method: str, url: str, body: Any = None, timeout: float = 30, **headers: str) -> List[Any]:
+    def call(self, other: str, method: str, url: str, body: Any = None, timeout: float = 30, **headers: str) -> list[Any]:
         """Makes four calls to a service with a good instance and another one."""
         for kind in ("good", other):
             self.register(kind)
         return self.send(method, [url] * 4, body, timeout, **headers)
 
-    def assert_errors(self, results: List[Any], *classes: Any) -> None:
+    def assert_errors(self, results: list[Any], *classes: Any) -> None:
         for result in results:
             for each in classes:
                 self.assertIsInstance(result, each)

@@ -8,7 +8,8 @@ import subprocess
 import sys
 import threading
 import unittest
-from typing import Any, Callable, Dict, Tuple
+from collections.abc import Callable
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -59,7 +60,7 @@ threading.Thread(target=serve).start()
                 self.assertEqual(inspect.signature(call), inspect.signature(twin))
 
     def test_a_twin_sends_what_its_call_sends(self) -> None:
-        arguments: Dict[str, Tuple[Tuple[Any, ...], Dict[str, Any]]] = {
+        arguments: dict[str, tuple[tuple[Any, ...], dict[str, Any]]] = {
             "register": (
                 ("s", "1.0.0", {"CLI": "s"}, {"tags": ["a"]}),
                 {"instance_id": "s-1", "ttl": {"remove_after": 9}},
@@ -176,7 +177,7 @@ threading.Thread(target=serve).start()
         self.assertEqual([call.args[3] for call in send.call_args_list], [0.5, 2.5, 2.5])
 
     def test_context_variables_go_along(self) -> None:
-        trace: "contextvars.ContextVar[str]" = contextvars.ContextVar("trace")
+        trace: contextvars.ContextVar[str] = contextvars.ContextVar("trace")
 
         async def use(client: ManifestClient) -> None:
             trace.set("t-1")

@@ -3,8 +3,9 @@
 import asyncio
 import json
 import unittest
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from typing import Any, Callable, Dict, Iterable, List, Optional
+from typing import Any
 from unittest import mock
 
 from support.events import event_text, marker
@@ -25,7 +26,7 @@ PREVIEW = "pr-12-on-staging"
 ADDRESS = {"REST": "http://10.0.0.1:80"}
 
 
-def ids_of(records: Iterable[ServiceRecord]) -> List[str]:
+def ids_of(records: Iterable[ServiceRecord]) -> list[str]:
     return [each["id"] for each in records]
 
 
@@ -36,18 +37,18 @@ class WithRegistry(unittest.TestCase):
         self.stack = ExitStack()
         self.addCleanup(self.stack.close)
 
-    def connect(self, environment: Optional[str] = None) -> ManifestClient:
+    def connect(self, environment: str | None = None) -> ManifestClient:
         return self.stack.enter_context(ManifestClient(self.registry.url, retries=0, environment=environment))
 
     def cache_of(self, client: ManifestClient) -> CachedRegistry:
         """Only the watch of this cache brings news."""
         return self.stack.enter_context(CachedRegistry(client, cache_ttl=3_600))
 
-    def put(self, id: str, environment: Optional[str] = None, status: str = "up", **metadata: Any) -> None:
+    def put(self, id: str, environment: str | None = None, status: str = "up", **metadata: Any) -> None:
         place = {"environment": environment} if environment else {}
         self.registry.list_instance("web", id, status, metadata={**place, **metadata})
 
-    def check(self, cache: CachedRegistry, ids: List[str], **filters: Any) -> None:
+    def check(self, cache: CachedRegistry, ids: list[str], **filters: Any) -> None:
         """The client and its cache get these instances. The cache must get them from its watch, if it has one already."""
         self.assertEqual(ids_of(cache._client.get_instances("web", **filters)), ids)
         question = cache._instances_of("web", filters)
@@ -56,7 +57,7 @@ class WithRegistry(unittest.TestCase):
             self.registry.await_that(lambda: ids_of(cache._records_in(view, question)) == ids, 10)
         self.assertEqual(ids_of(cache.get_instances("web", **filters)), ids)
 
-    def choices_of(self, client: ManifestClient) -> List[Callable[[], ServiceRecord]]:
+    def choices_of(self, client: ManifestClient) -> list[Callable[[], ServiceRecord]]:
         cache, calls = self.cache_of(client), CalledServices(client, "REST", None, None)
         return [
             lambda: client.get_service("web"),
@@ -224,7 +225,7 @@ class ThroughAgent(WithRegistry):
         super().setUp()
         shown = state.State.with_claims
 
-        def told(own: state.State, found: Dict[str, Any], conditions: Filter) -> Dict[str, Any]:
+        def told(own: state.State, found: dict[str, Any], conditions: Filter) -> dict[str, Any]:
             is_reached = found["metadata"].get("environment") == "staging"
             return {**shown(own, found, conditions), **({} if is_reached else {"caller": "staging"})}
 

@@ -8,7 +8,8 @@ import os
 import pickle
 import threading
 import unittest
-from typing import Any, Callable, Dict, List, Optional
+from collections.abc import Callable
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -48,10 +49,10 @@ class Base(unittest.TestCase):
         self.addCleanup(self.cache.close)
         self.registry.list_instance("s", "s-1")
 
-    def ids(self, name: str = "s", **filters: Any) -> List[str]:
+    def ids(self, name: str = "s", **filters: Any) -> list[str]:
         return [each["id"] for each in self.cache.get_instances(name, **filters)]
 
-    def watched_ids(self, name: str = "s", **filters: Any) -> List[str]:
+    def watched_ids(self, name: str = "s", **filters: Any) -> list[str]:
         """The instances as the watch knows them."""
         self.ids(name, **filters)
         self.await_watches()
@@ -95,7 +96,7 @@ class Base(unittest.TestCase):
         for name in names:
             self.assertEqual(list(self.cache.get_instances(name)), self.client.get_instances(name))
 
-    def break_watches(self, then: Callable[[Received], Optional[Behaviour]] = lambda _: None) -> None:
+    def break_watches(self, then: Callable[[Received], Behaviour | None] = lambda _: None) -> None:
         """Ends the watches and rejects new ones."""
         self.registry.instead = lambda request: UNAVAILABLE if is_watch(request) else then(request)
         self.registry.end_watches()
@@ -132,7 +133,7 @@ class UpToDate(Base):
 
     def test_every_change_is_visible_without_a_request(self) -> None:
         self.watched_ids()
-        changes: List[Any] = [
+        changes: list[Any] = [
             (lambda: self.registry.list_instance("s", "s-3"), ["s-1 up", "s-3 up"]),
             (lambda: self.registry.list_instance("s", "s-0", "unknown"), ["s-1 up", "s-3 up", "s-0 unknown"]),
             (lambda: self.registry.list_instance("s", "s-1", "unhealthy"), ["s-3 up", "s-0 unknown", "s-1 unhealthy"]),
@@ -184,7 +185,7 @@ class UpToDate(Base):
         self.watched_ids()
         [view] = self.cache._views.values()
 
-        def respond_late(request: Received) -> Optional[Behaviour]:
+        def respond_late(request: Received) -> Behaviour | None:
             if "/late/" not in request.path:
                 return None
             response = self.registry.api.respond(request.method, request.path, request.headers)
@@ -208,9 +209,9 @@ class UpToDate(Base):
         self.assertEqual(len(self.registry.requests), 1)
 
     def test_the_registry_applies_all_filters(self) -> None:
-        filters: List[Dict[str, Any]] = [{"status": "up"}, {"version": "^1.2"}, {"tag": "core"}, {"metadata": {"zone": 1}}]
-        good: Dict[str, Any] = {"version": "1.2.3", "metadata": {"tags": ["core"], "zone": 1}}
-        bad: Dict[str, Any] = {"version": "2.0.0", "metadata": {}}
+        filters: list[dict[str, Any]] = [{"status": "up"}, {"version": "^1.2"}, {"tag": "core"}, {"metadata": {"zone": 1}}]
+        good: dict[str, Any] = {"version": "1.2.3", "metadata": {"tags": ["core"], "zone": 1}}
+        bad: dict[str, Any] = {"version": "2.0.0", "metadata": {}}
         self.registry.list_instance("s", "s-1", "up", **good)
         for each in filters:
             self.assertEqual(self.watched_ids(**each), ["s-1"])
@@ -242,7 +243,7 @@ class UpToDate(Base):
         record: Any = self.cache.get_service("s")
         self.assertIs(record, self.cache.get_instances("s")[0])
         self.assertEqual([record], self.client.get_instances("s"))
-        changes: List[Callable[[], Any]] = [
+        changes: list[Callable[[], Any]] = [
             lambda: record.update(name="t"),
             lambda: record.pop("name"),
             lambda: record["interfaces"].clear(),
@@ -440,7 +441,7 @@ class Interrupted(Base):
             self.client.register("s", "1.0.0", {"CLI": "s"}, instance_id=id)
         self.registry.list_instance("s", "s-4", "unhealthy")
         self.registry.remove_instance("s", "s-1")
-        reads: List[Callable[[], Any]] = [
+        reads: list[Callable[[], Any]] = [
             lambda: self.cache.get_instances("s", status="up"),
             lambda: self.cache.list_services(status="up"),
         ]
@@ -597,7 +598,7 @@ class Interrupted(Base):
     def test_reads_never_go_back_while_watches_and_requests_take_turns(self) -> None:
         with ManifestClient(self.registry.url) as client, CachedRegistry(client, cache_ttl=0.005) as cache:
             end = threading.Event()
-            wrong: List[str] = []
+            wrong: list[str] = []
             reads = [0] * 4
 
             def read(number: int) -> None:
@@ -693,7 +694,7 @@ class Limits(Base):
             self.cache = CachedRegistry(self.client)
             gc.collect()
 
-        ends: Dict[str, Callable[[], Any]] = {
+        ends: dict[str, Callable[[], Any]] = {
             "close": lambda: self.cache.close(),
             "clear": lambda: self.cache.clear(),
             "no reference": drop,
@@ -708,7 +709,7 @@ class Limits(Base):
                 self.registry.await_that(lambda: not view.is_watching)
 
     def test_wrong_arguments_are_named(self) -> None:
-        cases: List[Any] = [{"cache_ttl": 0}, {"keep": "5"}]
+        cases: list[Any] = [{"cache_ttl": 0}, {"keep": "5"}]
         for wrong in cases:
             with self.subTest(wrong), self.assertRaises(ValidationError) as caught:
                 CachedRegistry(self.client, **wrong)

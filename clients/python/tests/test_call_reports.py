@@ -3,7 +3,7 @@
 import json
 import unittest
 from types import SimpleNamespace
-from typing import Any, Dict, List
+from typing import Any
 from unittest import mock
 
 import support
@@ -31,10 +31,10 @@ def line_of(counts: Any) -> str:
 class Scene:
     def __init__(self, is_nameless: bool) -> None:
         self.now, self.error = 0.0, ""
-        self.timers: List[Any] = []
-        self.reports: List[List[str]] = []
-        self.ages: List[Any] = []
-        self.records: Dict[str, Any] = {}
+        self.timers: list[Any] = []
+        self.reports: list[list[str]] = []
+        self.ages: list[Any] = []
+        self.records: dict[str, Any] = {}
         reporter = Reporter(
             lambda: self.now,
             lambda seconds, task: self.timers.append((self.now + seconds, task)),
@@ -96,12 +96,12 @@ class WithClient(unittest.TestCase):
         self.client = registry.client(environment="staging")
         self.client.register("billing", "1.0.0", {"REST": "http://a"}, {"environment": "staging"}, permanent=True)
 
-    def reports(self, *options: Any) -> List[Any]:
+    def reports(self, *options: Any) -> list[Any]:
         """Fails one call with each value of ``report_as``, and returns the reports that the registry has accepted."""
         callers = [CalledServices(self.client, "REST", None, None, each) for each in options]
         calls = [caller.begin("http", "billing", "/", "", "GET", {}) for caller in callers]
-        tasks: List[Any] = []
-        accepted: List[Any] = []
+        tasks: list[Any] = []
+        accepted: list[Any] = []
         send = self.client._calls.call
 
         def call(request: Any, *others: Any) -> Any:

@@ -9,7 +9,7 @@ import threading
 import unittest
 import weakref
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Dict, List, Optional, Set
+from typing import Any
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -30,7 +30,7 @@ from chora_manifest_client.testing import TestRegistry
 CASES = json.loads((support.PROJECT / "../../test/client-cases/call-cases.json").read_text(encoding="utf-8"))
 HEALTHY = json.loads((support.PROJECT / "../../test/client-cases/healthy-cases.json").read_text(encoding="utf-8"))
 STATUSES = {"/bad": 500, "/busy": 503, "/user/": 429}
-OUTCOMES: Dict[str, Outcome] = dict(refuses="connection", breaks="reset", closes_idle="reset", bad_certificate="certificate")
+OUTCOMES: dict[str, Outcome] = dict(refuses="connection", breaks="reset", closes_idle="reset", bad_certificate="certificate")
 
 
 def record_of(given: Any) -> Any:
@@ -39,16 +39,16 @@ def record_of(given: Any) -> Any:
 
 
 class Scene:
-    def __init__(self, instances: Any, zone: Optional[str] = None, seed: int = 0) -> None:
+    def __init__(self, instances: Any, zone: str | None = None, seed: int = 0) -> None:
         self.now_ms = 0
         self.balancer = Balancer("billing", Settings("REST", zone, lambda: self.now_ms / 1_000, random.Random(seed).random))
         self.records: Any = tuple(map(record_of, instances))
-        self.behaviours: Dict[str, Any] = {}
-        self.hanging: List[Call] = []
-        self.marks: Dict[str, str] = {}
+        self.behaviours: dict[str, Any] = {}
+        self.hanging: list[Call] = []
+        self.marks: dict[str, str] = {}
         self.calls = 0
 
-    def tripped(self) -> List[str]:
+    def tripped(self) -> list[str]:
         return [key for key, target in self.balancer.targets.items() if target.breaker.is_tripped]
 
     def begin(self, step: Any, path: str = "/") -> Call:
@@ -67,10 +67,10 @@ class Scene:
         return call
 
     def play(self, step: Any) -> None:
-        self.attempts: List[str] = []
+        self.attempts: list[str] = []
         self.failed, self.found = 0, step.get("found")
         self.location = step.get("location")
-        self.ends: Set[Outcome] = set()
+        self.ends: set[Outcome] = set()
         self.behaviours.update(step.get("behave", {}))
         self.marks.update(step.get("serves", {}))
         changes = [(each, step.get("change", {}).get(each["id"], {})) for each in self.records]
@@ -90,7 +90,7 @@ class Scene:
             except ServiceNotFoundError:
                 self.failed += 1
 
-    def attempt(self, call: Call, session: Optional[str]) -> None:
+    def attempt(self, call: Call, session: str | None) -> None:
         host, mark = call.target.host, call.target.mark
         self.attempts.append(host)
         behaviour: Any = STATUSES.get(call.path.rstrip("0123456789")) or self.behaviours.get(host, 200)
@@ -143,7 +143,7 @@ class Rules(unittest.TestCase):
             scene = Scene([{"id": f"i{at}"} for at in range(size)])
             scene.play({"behave": {f"i{at}": 500 for at in range(size // 2)}, "paths": ["/*"], "calls": 4 * size})
             self.assertEqual(len(scene.tripped()), size // 2)
-            looks: List[None] = []
+            looks: list[None] = []
             is_available = CircuitBreaker.is_available
 
             def counted(breaker: CircuitBreaker) -> bool:
@@ -220,7 +220,7 @@ class Lookups(unittest.TestCase):
         redirected.end(303)
         target = redirected.target
 
-        def reached(status: int, location: str, *methods: str) -> List[bool]:
+        def reached(status: int, location: str, *methods: str) -> list[bool]:
             self.services.named_location(target, "billing", f"{target.address}/", status, location)
             calls = [self.services.begin("http", "billing", "/a%20b", "", method, {}) for method in methods]
             for call in calls:
@@ -236,7 +236,7 @@ class Lookups(unittest.TestCase):
     def redirect(self, target: Target, location: str, status: int = 303) -> str:
         return self.services.named_location(target, target.host, f"{target.address}/", status, location)
 
-    def reached(self, url: str, *outcomes: Outcome) -> List[str]:
+    def reached(self, url: str, *outcomes: Outcome) -> list[str]:
         """Makes a call for each outcome, and returns the addresses of their first attempts."""
         addresses = []
         for outcome in outcomes:

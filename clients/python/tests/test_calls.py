@@ -3,7 +3,7 @@
 import asyncio
 import os
 import unittest
-from typing import Any, Dict, List, Optional
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -247,7 +247,7 @@ class Calls(unittest.TestCase):
             self.assertEqual(caught.exception.error_code, "not_found")
 
     def test_no_call_succeeds_at_a_server_that_responds_to_anything_with_200(self) -> None:
-        calls: Dict[str, Any] = {
+        calls: dict[str, Any] = {
             "register": ("s", "1.0.0", {"CLI": "s"}),
             "heartbeat": ("s", "s-1"),
             "update": ("s", "s-1"),
@@ -283,12 +283,12 @@ class Calls(unittest.TestCase):
 
     def test_what_json_cannot_hold_is_refused_by_name(self) -> None:
         client = self.start(Respond(201))
-        unwritable: List[Dict[str, Any]] = [{"a": object()}, {"a": float("nan")}, {"a": [...]}]
+        unwritable: list[dict[str, Any]] = [{"a": object()}, {"a": float("nan")}, {"a": [...]}]
         for metadata in unwritable:
             with self.subTest(metadata), self.assertRaises(ValidationError) as caught:
                 client.register("s", "1.0.0", {"CLI": "s"}, metadata)
             self.assertEqual(caught.exception.field, "metadata")
-        missing: List[Optional[Dict[str, str]]] = [None, {}]
+        missing: list[dict[str, str] | None] = [None, {}]
         for interfaces in missing:
             with self.subTest(interfaces), self.assertRaises(ValidationError) as caught:
                 client.register("s", "1.0.0", interfaces)

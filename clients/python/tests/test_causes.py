@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import unittest
-from typing import Any, List, Optional, Tuple
+from typing import Any
 
 import support
 from support.events import change, event_text
@@ -33,7 +33,7 @@ class Base(unittest.TestCase):
     def register(self) -> None:
         self.client.register("s", "1.0.0", REST, instance_id="a")
 
-    def last_change(self) -> Tuple[str, Optional[str]]:
+    def last_change(self) -> tuple[str, str | None]:
         latest = self.client.history(limit=1)["changes"][0]
         return latest["type"], latest.get("reason")
 
@@ -54,7 +54,7 @@ class Reasons(Base):
         self.assertEqual(self.last_change(), ("deregistered", "two"))
 
     def test_an_invalid_reason_is_rejected_before_anything_is_sent(self) -> None:
-        reasons: List[Any] = ["x" * 201, 7, "\ud800"]
+        reasons: list[Any] = ["x" * 201, 7, "\ud800"]
         for reason in reasons:
             with self.assertRaisesRegex(ValidationError, "reason must"):
                 self.client.deregister("s", "a", reason=reason)
@@ -74,7 +74,7 @@ class Reasons(Base):
 
 
 class EndsOfBlocks(Base):
-    CASES: List[Tuple[BaseException, Optional[str]]] = [
+    CASES: list[tuple[BaseException, str | None]] = [
         (KeyError("a secret"), "exception KeyError"),
         (type("E" * 300, (Exception,), {})(), "exception " + "E" * 190),
         (SystemExit(3), "exit code 3"),
@@ -141,7 +141,7 @@ async def serve():
             (f"signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))\n{terminate}", 143, "stopped by SIGTERM"),
             ("asyncio.run(serve())", -signal.SIGTERM, "stopped by SIGTERM"),
             (f"{enter}; 1 / 0", 1, "exception ZeroDivisionError"),
-            (f"sys.last_value = KeyError(); {enter}", 0, None),
+            (f"sys.last_exc = KeyError(); {enter}", 0, None),
         ]
         for program, code, reason in cases:
             with self.subTest(program):
@@ -166,9 +166,9 @@ class ClusterEvents(Base):
         self.assertEqual(self.client.history(cluster_events=True, service=[])["cluster_events"], [])
 
     def test_only_a_watch_that_asks_gets_the_events_of_the_registry(self) -> None:
-        async def first_type(revision: Optional[int]) -> str:
+        async def first_type(revision: int | None) -> str:
             async with self.client.watch_async(from_revision=revision, cluster_events=True) as events:
-                return (await events.__anext__()).type
+                return (await anext(events)).type
 
         self.register()
         with self.client.watch(cluster_events=True) as asking, self.client.watch() as other:

@@ -3,7 +3,7 @@
 import json
 import pathlib
 import unittest
-from typing import Any, Dict, List
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -17,8 +17,8 @@ CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/client-partition-
 TTL = {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}
 
 
-def events_of(step: Dict[str, Any], revision: int) -> List[WatchEvent]:
-    def event(type: Any, given: Dict[str, Any]) -> WatchEvent:
+def events_of(step: dict[str, Any], revision: int) -> list[WatchEvent]:
+    def event(type: Any, given: dict[str, Any]) -> WatchEvent:
         whole: Any = {**record("web", "one", ttl=TTL), **given}
         return WatchEvent(type=type, revision=revision, record=whole)
 
@@ -35,11 +35,12 @@ class ClientPartitionCases(unittest.TestCase):
             with self.subTest(case["title"]):
                 self.run_case(case)
 
-    def run_case(self, case: Dict[str, Any]) -> None:
+    def run_case(self, case: dict[str, Any]) -> None:
         calls = mock.Mock()
         view = ServiceView(calls, (), ["web"], keep=KeepTimes(outage=case.get("keep", 3600)))
         before = case.get("before", {})
-        for revision, step in enumerate([{"at": 0, "state": [before], "shows": [before]}, *case["steps"]], 1):
+        steps: list[dict[str, Any]] = [{"at": 0, "state": [before], "shows": [before]}, *case["steps"]]
+        for revision, step in enumerate(steps, 1):
             calls.environment.monotonic.return_value = step["at"]
             if "cutSince" in step:
                 view._cut.note_failure(step["cutSince"])

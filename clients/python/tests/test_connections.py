@@ -12,7 +12,7 @@ import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, List, Set
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -21,7 +21,7 @@ from support.scripted_server import INDEX, HangUp, Respond, ScriptedServer, Stay
 from chora_manifest_client import ManifestClient, ManifestError, UnavailableError, connections
 
 
-def open_files() -> Set[int]:
+def open_files() -> set[int]:
     """Returns the inodes of open files and sockets. A count would change when an earlier test's socket closes."""
     inodes = set()
     for descriptor in os.listdir("/dev/fd"):
@@ -49,7 +49,7 @@ class Connections(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def used_connections(self) -> List[int]:
+    def used_connections(self) -> list[int]:
         return [request.connection for request in self.server.received]
 
     def test_the_error_for_a_wrong_port_or_scheme_names_the_right_one(self) -> None:
@@ -118,7 +118,7 @@ class Connections(unittest.TestCase):
 
     def test_idle_connections_that_a_load_balancer_forgot_fail_no_call(self) -> None:
         all_open = threading.Barrier(8)
-        forgotten: Set[int] = set()
+        forgotten: set[int] = set()
 
         def respond(request: Any) -> Any:
             if "/open/" in request.path:
@@ -205,7 +205,7 @@ class Connections(unittest.TestCase):
             return Respond(200, {"id": "x", "status": "up", "name": request.path.rpartition("/")[2]})
 
         client = self.start(own_name)
-        wrong: List[Any] = []
+        wrong: list[Any] = []
 
         def look_up(name: str) -> None:
             for _ in range(20):

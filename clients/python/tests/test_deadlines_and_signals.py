@@ -7,9 +7,10 @@ import sys
 import threading
 import time
 import unittest
+from collections.abc import Iterator
 from pathlib import Path
 from types import FrameType
-from typing import Any, Iterator, List, Optional
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -60,7 +61,7 @@ class Deadlines(unittest.TestCase):
 
     def test_a_name_server_that_is_silent_cannot_hold_a_call_for_ever(self) -> None:
         answer = threading.Event()
-        lookups: List[str] = []
+        lookups: list[str] = []
         really = socket.getaddrinfo
 
         def look_up(host: str, port: int, *rest: Any, flags: int = 0, **more: Any) -> Any:
@@ -83,7 +84,7 @@ class Deadlines(unittest.TestCase):
 
     def test_the_result_of_a_lookup_that_was_too_slow_for_its_call_serves_the_next_calls(self) -> None:
         results = threading.Semaphore(0)
-        threads: List[threading.Thread] = []
+        threads: list[threading.Thread] = []
         really = socket.getaddrinfo
 
         def look_up(host: str, port: int, *rest: Any, flags: int = 0, **more: Any) -> Any:
@@ -163,7 +164,7 @@ class Deadlines(unittest.TestCase):
 
 class Messages(unittest.TestCase):
     def test_the_error_of_a_call_names_the_last_member_and_its_problem(self) -> None:
-        cases: List[Any] = [(HangUp(), "closed the connection"), (Respond(502, raw=b"<html>"), "status 502")]
+        cases: list[Any] = [(HangUp(), "closed the connection"), (Respond(502, raw=b"<html>"), "status 502")]
         for behaviour, problem in cases:
             with ScriptedServer(behaviour) as server, ManifestClient(server.url, retries=0) as client:
                 with self.assertRaises(UnavailableError) as caught:
@@ -189,13 +190,11 @@ class SignalHandlers(unittest.TestCase):
     def test_a_handler_may_deregister_at_every_line_of_another_call(self) -> None:
         """The tracer stands for the handler: it runs on the same thread, between any two lines of the package."""
         lines = 0
-        problems: List[BaseException] = []
+        problems: list[BaseException] = []
         finished = threading.Event()
 
         def run(client: ManifestClient) -> None:
-            nonlocal lines
-
-            def interrupt(frame: FrameType, event: str, _: Any) -> Optional[Any]:
+            def interrupt(frame: FrameType, event: str, _: Any) -> Any | None:
                 nonlocal lines
                 if Path(frame.f_code.co_filename).parent != Path(PACKAGE):
                     return None

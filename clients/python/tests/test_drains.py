@@ -3,7 +3,7 @@
 import asyncio
 import json
 import unittest
-from typing import Any, Dict, List
+from typing import Any
 
 import support  # noqa: F401
 from support.scripted_server import Respond, ScriptedServer, refuse
@@ -22,7 +22,7 @@ class Base(unittest.TestCase):
 
 class TheRuleOfTheTestRegistry(unittest.TestCase):
     def test_an_instance_with_a_warning_does_not_count_and_is_guarded(self) -> None:
-        warned: Dict[str, Any] = {"name": "billing", "status": "up", "metadata": {}, "checks": [{"status": "warning"}]}
+        warned: dict[str, Any] = {"name": "billing", "status": "up", "metadata": {}, "checks": [{"status": "warning"}]}
         records = [{**warned, "id": each} for each in "ab"]
         shortfall = shortfall_of(records, records[0], 1, lambda record, why: None)
         self.assertIn("b has a warning.", refusal_text(shortfall) if shortfall else "")
@@ -59,7 +59,7 @@ class AtTheTestRegistry(Base):
         self.assertEqual(missing.exception.field, "node")
 
     def test_wrong_arguments_are_rejected(self) -> None:
-        cases: List[Any] = [{"min_up": -1}, {"min_up": "2"}, {"min_up": True}, {"min_up": 10**10}, {"force": "no"}]
+        cases: list[Any] = [{"min_up": -1}, {"min_up": "2"}, {"min_up": True}, {"min_up": 10**10}, {"force": "no"}]
         for wrong in cases:
             with self.subTest(wrong), self.assertRaises(ValidationError) as rejected:
                 self.client.set_maintenance("billing", "a", draining=True, **wrong)

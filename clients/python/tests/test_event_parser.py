@@ -1,7 +1,6 @@
 """Server-Sent Events as text: whatever pieces they come in, and however their lines end."""
 
 import unittest
-from typing import List, Tuple
 
 import support  # noqa: F401
 
@@ -9,7 +8,7 @@ from chora_manifest_client import event_stream
 from chora_manifest_client.event_stream import EventParser, SentEvent
 
 
-def read(text: bytes, piece_bytes: int) -> List[SentEvent]:
+def read(text: bytes, piece_bytes: int) -> list[SentEvent]:
     reader = EventParser()
     return [
         event for at in range(0, len(text), piece_bytes) for event in reader.take(text[at : at + piece_bytes])
@@ -39,7 +38,7 @@ class Text(unittest.TestCase):
         self.assertEqual(read(b"\xef\xbb\xbfcolour: red\nevent\ndata: x\n\n", 2), [SentEvent("message", "x")])
 
     def test_an_event_without_an_end_does_not_fill_the_memory(self) -> None:
-        cases: List[Tuple[str, bytes]] = [("one line", b"x" * 65_536), ("many lines", b"data: x\n" * 8_192)]
+        cases: list[tuple[str, bytes]] = [("one line", b"x" * 65_536), ("many lines", b"data: x\n" * 8_192)]
         for case, piece in cases:
             with self.subTest(case), self.assertRaises(ValueError):
                 reader = EventParser()

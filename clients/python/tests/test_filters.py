@@ -2,7 +2,7 @@
 
 import asyncio
 import unittest
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 import support  # noqa: F401
 from support.fake_registry import FakeRegistry
@@ -13,7 +13,7 @@ from chora_manifest_client.filters import filter_query
 
 class FilterQuery(unittest.TestCase):
     def test_every_filter_has_a_parameter(self) -> None:
-        filters: Dict[str, Any] = dict(
+        filters: dict[str, Any] = dict(
             service=["s", "t"], name="s", status="up", tag=["a", "b"], dependency="d", environment="production",
             interface="REST", version="^1.2", instance_id="s-1", metadata={"zone": 3, "new": True, "none": None, "half": 0.5},
             region="eu", owner="me", leader=True, source="prod-a", datacenter="us", include_environment="Staging-QA",
@@ -55,7 +55,7 @@ class FilterQuery(unittest.TestCase):
 
     def test_wrong_filters_are_rejected_by_name(self) -> None:
         client: Any = ManifestClient("http://127.0.0.1:1")
-        cases: List[Tuple[str, Dict[str, Any]]] = [
+        cases: list[tuple[str, dict[str, Any]]] = [
             ("tags", {"tags": ["core"]}),
             ("version", {"version": 1}),
             ("tag", {"tag": ["core", 1]}),

@@ -1,7 +1,5 @@
 """uWSGI forks in C, so Python's fork hooks do not run. Each test is a program, because the registry's threads must not fork."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

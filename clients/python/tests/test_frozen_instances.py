@@ -3,9 +3,10 @@
 import asyncio
 import queue
 import threading
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Awaitable, Callable, List
+from typing import Any
 from unittest import mock
 
 from support.http_libraries import Send, sender
@@ -36,6 +37,9 @@ class Instance(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
+    held: queue.Queue[str]
+    thawed: threading.Event
+
     def handle_error(self, *_: Any) -> None:
         """The callers break connections on purpose."""
 
@@ -43,7 +47,7 @@ class Server(ThreadingHTTPServer):
 class Httpx(LibraryCase):
     def setUp(self) -> None:
         super().setUp()
-        self.server: Any = Server(("127.0.0.1", 0), Instance)
+        self.server = Server(("127.0.0.1", 0), Instance)
         self.server.held, self.server.thawed = queue.Queue(), threading.Event()
         threading.Thread(target=self.server.serve_forever, args=(0.005,), daemon=True).start()
         for clean_up in (self.server.server_close, self.server.shutdown, self.server.thawed.set):
@@ -76,7 +80,7 @@ class Httpx(LibraryCase):
             self.assertTrue(await asyncio.to_thread(self.questions.acquire, timeout=PATIENCE_SECONDS))
         self.server.thawed.set()
 
-    def call(self, methods: List[str], disturb: Callable[[List[Any]], Awaitable[Any]]) -> List[int]:
+    def call(self, methods: list[str], disturb: Callable[[list[Any]], Awaitable[Any]]) -> list[int]:
         """Sends requests to ``holding``, and disturbs them when they have arrived. Returns the statuses."""
 
         async def hold(send: Send, method: str) -> Any:
@@ -84,7 +88,7 @@ class Httpx(LibraryCase):
             await asyncio.to_thread(self.server.held.get, timeout=PATIENCE_SECONDS)
             return call
 
-        async def run(threads: ThreadPoolExecutor) -> List[int]:
+        async def run(threads: ThreadPoolExecutor) -> list[int]:
             async with sender(self.library, self.client, timeout=3600, threads=threads) as send:
                 # The first request then gets a connection from the pool, and the others get new ones.
                 await send("GET", "http://billing/warm", None, {})
@@ -99,7 +103,7 @@ class Httpx(LibraryCase):
             return asyncio.run(run(threads))
 
     def test_reads_leave_an_unhealthy_instance_and_a_post_stays_there(self) -> None:
-        async def disturb(calls: List[Any]) -> None:
+        async def disturb(calls: list[Any]) -> None:
             self.registry.advance(31)
             self.register("other")
             await asyncio.wait(calls[:2])
@@ -107,7 +111,7 @@ class Httpx(LibraryCase):
         self.assertEqual(self.call(["GET", "GET", "POST"], disturb), [FROM_OTHER, FROM_OTHER, FROM_HOLDING])
 
     def test_a_read_leaves_an_expired_instance(self) -> None:
-        async def disturb(calls: List[Any]) -> None:
+        async def disturb(calls: list[Any]) -> None:
             self.registry.advance(61)
             self.register("other")
             await asyncio.wait(calls)
@@ -115,14 +119,14 @@ class Httpx(LibraryCase):
         self.assertEqual(self.call(["GET"], disturb), [FROM_OTHER])
 
     def test_a_slow_response_arrives_from_the_only_instance_although_it_is_unhealthy(self) -> None:
-        async def disturb(_: List[Any]) -> None:
+        async def disturb(_: list[Any]) -> None:
             self.registry.advance(31)
             await self.thaw_after_questions()
 
         self.assertEqual(self.call(["GET"], disturb), [FROM_HOLDING])
 
     def test_a_slow_response_arrives_from_an_instance_that_has_deregistered_for_its_stop(self) -> None:
-        async def disturb(_: List[Any]) -> None:
+        async def disturb(_: list[Any]) -> None:
             self.register("other")
             self.client.deregister("billing", "holding")
             await self.thaw_after_questions()
@@ -130,7 +134,7 @@ class Httpx(LibraryCase):
         self.assertEqual(self.call(["GET"], disturb), [FROM_HOLDING])
 
     def test_a_slow_response_arrives_while_the_registry_is_down(self) -> None:
-        async def disturb(_: List[Any]) -> None:
+        async def disturb(_: list[Any]) -> None:
             self.register("other")
             with self.registry.outage():
                 await self.thaw_after_questions()

@@ -1,13 +1,13 @@
 """When heartbeats are due and what is counted, without time passing."""
 
 import unittest
-from typing import Any, List, Tuple
+from typing import Any
 
 import support  # noqa: F401
 
 from chora_manifest_client import UnavailableError
-from chora_manifest_client.kept_registration import Beat
 from chora_manifest_client.heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule
+from chora_manifest_client.kept_registration import Beat
 
 FAILED = Beat(UnavailableError("service_unavailable", "nobody there"))
 GOOD = Beat()
@@ -53,7 +53,7 @@ class Schedule(unittest.TestCase):
         self.assertEqual(schedule.next_delay_seconds(10.0), 0.75)
 
     def test_counts_and_tells(self) -> None:
-        told: List[Tuple[Any, ...]] = []
+        told: list[tuple[Any, ...]] = []
         schedule = self.schedule(
             on_failure=lambda error, count: told.append(("failed", error, count)),
             on_recovered=lambda count: told.append(("recovered", count)),

@@ -6,7 +6,8 @@ import os
 import threading
 import time
 import unittest
-from typing import Any, Awaitable, Callable, List, Optional, Tuple
+from collections.abc import Awaitable, Callable
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -103,7 +104,7 @@ class Threaded(Base):
         self.assertEqual(self.registry.listed, {})
 
     def test_registers_the_same_again_where_the_registry_lost_the_instance(self) -> None:
-        again: "List[str]" = []
+        again: list[str] = []
         for answer in [None, refuse(404, "service_not_found")]:
             with self.subTest(answer):
                 instance_id = self.register()
@@ -122,8 +123,8 @@ class Threaded(Base):
                 manager.stop()
 
     def test_counts_failures_and_tells_of_them_and_of_the_end_of_them(self) -> None:
-        failures: List[int] = []
-        recovered: List[int] = []
+        failures: list[int] = []
+        recovered: list[int] = []
         self.refuse_heartbeats(refuse(503, "service_unavailable", retryable=True))
         manager = self.start(
             self.register(), on_failure=lambda error, count: failures.append(count), on_recovered=recovered.append
@@ -139,7 +140,7 @@ class Threaded(Base):
     def test_a_token_function_that_hangs_fails_heartbeats_until_it_returns(self) -> None:
         may_return, hangs = threading.Event(), threading.Event()
         self.addCleanup(may_return.set)
-        runs: List[bool] = []
+        runs: list[bool] = []
 
         def token() -> str:
             if hangs.is_set():
@@ -162,7 +163,7 @@ class Threaded(Base):
     def test_heartbeats_continue_although_one_call_of_the_token_function_never_returns(self) -> None:
         may_return = threading.Event()
         self.addCleanup(may_return.set)
-        hangs: List[bool] = []
+        hangs: list[bool] = []
 
         def token() -> str:
             if hangs and hangs.pop():
@@ -226,7 +227,7 @@ class Threaded(Base):
         self.assertTrue(manager.is_running)
 
     def test_leaves_the_instance_to_the_process_that_registered_it_last(self) -> None:
-        errors: List[Exception] = []
+        errors: list[Exception] = []
         manager = self.start(self.register(instance_id="s-1"), on_failure=lambda error, _: errors.append(error))
         with self.assertLogs("chora_manifest_client") as logged:
             with ManifestClient(self.registry.url) as other:
@@ -240,7 +241,7 @@ class Threaded(Base):
         self.assertEqual(self.registry.count("DELETE"), 0)
 
     def test_registers_again_after_the_process_that_registered_the_same_instance_has_ended(self) -> None:
-        recovered: List[int] = []
+        recovered: list[int] = []
         manager = self.start(self.register(instance_id="s-1"), on_recovered=recovered.append)
         for takeover in (1, 2):
             with ManifestClient(self.registry.url) as other:
@@ -288,7 +289,7 @@ class Threaded(Base):
         """The registry loses its data and the instance is registered again, but the heartbeats do not learn the lease."""
         manager = self.start(self.register(instance_id="s-1"))
 
-        def lose_responses(request: Received) -> Optional[Behaviour]:
+        def lose_responses(request: Received) -> Behaviour | None:
             if request.method != "POST":
                 return None
             self.registry.api.respond(request.method, request.path, request.headers, request.body)
@@ -317,7 +318,7 @@ class Threaded(Base):
     def respond_when_it_deregisters(self) -> None:
         """Not earlier: a heartbeat would learn the lease."""
         assert self.registry.instead is not None
-        before: Callable[[Received], Optional[Behaviour]] = self.registry.instead
+        before: Callable[[Received], Behaviour | None] = self.registry.instead
         self.registry.instead = lambda request: None if self.registry.count("DELETE") else before(request)
 
     def test_stop_leaves_the_instance_to_whoever_registered_it_after_a_response_was_lost(self) -> None:
@@ -356,9 +357,9 @@ class Threaded(Base):
         self.assertEqual(self.registry.listed["s", "s-1"]["version"], "2.0.0")
 
     def test_keeps_its_lease_if_an_earlier_attempt_at_the_registration_arrives_late(self) -> None:
-        late: List[Received] = []
+        late: list[Received] = []
 
-        def hold_the_first(request: Received) -> Optional[Behaviour]:
+        def hold_the_first(request: Received) -> Behaviour | None:
             if request.method != "POST" or late:
                 return None
             late.append(request)
@@ -382,7 +383,7 @@ class Threaded(Base):
         self.assertEqual((manager.is_running, self.registry.listed, manager.failures), (False, {}, 0))
 
     def test_does_not_register_again_what_the_program_tried_to_deregister(self) -> None:
-        def lose_the_response(request: Received) -> Optional[Behaviour]:
+        def lose_the_response(request: Received) -> Behaviour | None:
             if request.method != "DELETE":
                 return None
             self.registry.lose_everything()
@@ -419,7 +420,7 @@ class Threaded(Base):
     def test_deregisters_a_registration_whose_response_was_lost(self) -> None:
         instance_id = self.register()
 
-        def lose_the_response(request: Received) -> Optional[Behaviour]:
+        def lose_the_response(request: Received) -> Behaviour | None:
             if request.method == "POST":
                 self.registry.api.respond("POST", request.path, request.headers, request.body)
                 return HangUp()
@@ -435,9 +436,9 @@ class Threaded(Base):
     def test_a_registration_that_arrives_after_the_deregistration_has_no_effect(self) -> None:
         for instance_id in ["never-listed", self.register()]:
             with self.subTest(instance_id):
-                held: List[Received] = []
+                held: list[Received] = []
 
-                def hold(request: Received, held: List[Received] = held) -> Optional[Behaviour]:
+                def hold(request: Received, held: list[Received] = held) -> Behaviour | None:
                     if request.method != "POST":
                         return None
                     held.append(request)
@@ -451,11 +452,11 @@ class Threaded(Base):
                 self.registry.api.respond("POST", held[0].path, held[0].headers, held[0].body)
                 self.assertNotIn(instance_id, str(self.registry.listed))
 
-    def hold_the_next_registration(self) -> Tuple[threading.Event, threading.Event]:
+    def hold_the_next_registration(self) -> tuple[threading.Event, threading.Event]:
         """Returns an event that says that the registration has arrived, and one that lets it continue."""
         asked, go_on = threading.Event(), threading.Event()
 
-        def hold(request: Received) -> Optional[Behaviour]:
+        def hold(request: Received) -> Behaviour | None:
             if request.method == "POST":
                 asked.set()
                 go_on.wait(10)
@@ -498,7 +499,7 @@ class Threaded(Base):
     def test_a_heartbeat_that_is_answered_after_the_stop_does_not_bring_the_instance_back(self) -> None:
         asked, go_on = threading.Event(), threading.Event()
 
-        def hold_heartbeats(request: Received) -> Optional[Behaviour]:
+        def hold_heartbeats(request: Received) -> Behaviour | None:
             if request.method == "PUT":
                 asked.set()
                 go_on.wait(10)
@@ -598,7 +599,7 @@ class Asynchronous(Base):
         self.run_with(use)
 
     def test_registers_again_and_tells_coroutine_functions(self) -> None:
-        again: List[str] = []
+        again: list[str] = []
 
         async def told(instance_id: str) -> None:
             await asyncio.sleep(0)
@@ -670,7 +671,7 @@ class Asynchronous(Base):
     def test_a_crowd_of_lookups_does_not_hold_up_heartbeats(self) -> None:
         answers_may_come = threading.Event()
 
-        def hold_lookups(request: Received) -> Optional[Behaviour]:
+        def hold_lookups(request: Received) -> Behaviour | None:
             if request.method == "GET":
                 answers_may_come.wait(10)
             return None

@@ -1,7 +1,6 @@
 """One heartbeat, and what may happen between its steps."""
 
 import unittest
-from typing import Optional
 from unittest import mock
 
 import support  # noqa: F401
@@ -35,7 +34,7 @@ class KeptRegistrationEnd(unittest.TestCase):
             kept = KeptRegistration(client._leases, "s", instance_id)
             renew = client._leases.renew
 
-            def renew_late(name: str, instance_id: str, lease_id: Optional[int], limit_seconds: float) -> None:
+            def renew_late(name: str, instance_id: str, lease_id: int | None, limit_seconds: float) -> None:
                 client.update(name, instance_id, version="1.0.1")
                 registry.lose_data()
                 renew(name, instance_id, lease_id, limit_seconds)

@@ -26,7 +26,7 @@ class LimitedTokens(unittest.TestCase):
     def test_each_refused_heartbeat_is_reported_until_the_token_is_replaced(self) -> None:
         instance_id = self.client.register("s", "1.0.0", {"CLI": "s"})
         self.registry.instead = lambda _: refuse(403, "forbidden")
-        errors: "queue.SimpleQueue[Exception]" = queue.SimpleQueue()
+        errors: queue.SimpleQueue[Exception] = queue.SimpleQueue()
         manager = HeartbeatManager(self.client, "s", instance_id, 0.01, on_failure=lambda error, _: errors.put(error))
         with self.assertLogs("chora_manifest_client") as logs, manager:
             for _ in range(3):

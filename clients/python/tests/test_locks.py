@@ -1,7 +1,5 @@
 """Locks and leaders: the shared cases at the test registry, and the failures that only a scripted member can show."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess
@@ -9,7 +7,8 @@ import sys
 import threading
 import time
 import unittest
-from typing import Any, Callable, List, Optional, cast
+from collections.abc import Callable
+from typing import Any, cast
 
 import support
 from support.fake_registry import FakeRegistry
@@ -106,7 +105,6 @@ class AtTheTestRegistry(Base.LockCases):
             self.assertEqual(in_forked_child(child), 0)
             self.assertEqual((len(self.operator.list_locks()), self.leaders(), leader.is_leader), (1, ["a"], True))
 
-    @unittest.skipIf(sys.version_info < (3, 11), "this Python does not count cancellations")
     def test_a_cancellation_by_the_program_survives_a_loss_at_the_same_time(self) -> None:
         async def hold() -> None:
             task: Any = asyncio.current_task()
@@ -126,7 +124,7 @@ class AtTheTestRegistry(Base.LockCases):
             soon(lambda: second.is_leader)
 
     def test_an_instance_stays_the_leader_after_its_lead_has_returned(self) -> None:
-        terms: List[Term] = []
+        terms: list[Term] = []
         self.candidate("a", lead=terms.append)
         soon(lambda: terms)
         self.candidate("b")
@@ -136,7 +134,7 @@ class AtTheTestRegistry(Base.LockCases):
         async def lead(_: Term) -> None:
             pass
 
-        wrong: List[Any] = [{"lead": print}, {"lead": lead, "candidate": True}, {"lead": 3, "candidate": True}]
+        wrong: list[Any] = [{"lead": print}, {"lead": lead, "candidate": True}, {"lead": 3, "candidate": True}]
         for more in wrong:
             with self.assertRaises(ValidationError) as caught:
                 self.operator.registered(self.name, "1.0.0", INTERFACES, **more)
@@ -152,13 +150,13 @@ class AtTheTestRegistry(Base.LockCases):
 
     def test_registering_a_kept_instance_again_keeps_the_safe_handover(self) -> None:
         client = cast(ManifestClient, self.candidate("a", lead=Work("a", self.log)).manager._client)
-        ways: List[Any] = [{"candidate": True}, {}, {"candidate": True}, {"candidate": True, "confirms_handover": False}]
+        ways: list[Any] = [{"candidate": True}, {}, {"candidate": True}, {"candidate": True, "confirms_handover": False}]
         for more in ways:
             client.register(self.name, "1.0.1", INTERFACES, instance_id="a", **more)
             self.assertEqual(client.get_service(self.name).get("confirms_handover"), more.get("candidate"))
 
     def test_an_async_term_is_awaited_like_an_async_lock(self) -> None:
-        results: List[bool] = []
+        results: list[bool] = []
 
         async def lead(term: Any) -> None:
             results.append(await term.wait_lost(0))
@@ -260,7 +258,7 @@ class WithFailingMembers(unittest.TestCase):
         self.registry.instead = None
 
     def test_a_paused_leader_knows_at_once_that_its_term_is_over_and_leads_again_after_a_heartbeat(self) -> None:
-        log: List[str] = []
+        log: list[str] = []
         with self.client().registered("job", "1.0.0", INTERFACES, candidate=True, lead=Work("a", log)) as instance:
             soon(lambda: log)
             self.registry.instead = lambda _: refuse(503, "service_unavailable")
@@ -271,7 +269,7 @@ class WithFailingMembers(unittest.TestCase):
             self.assertEqual(log, ["a begins", "a is told", "a ends", "a begins"])
 
     def test_renewals_move_to_another_member_in_time_and_a_holder_without_members_gives_up_first(self) -> None:
-        renewed: List[str] = []
+        renewed: list[str] = []
         is_down = threading.Event()
 
         def respond(request: Received) -> Behaviour:
@@ -280,13 +278,13 @@ class WithFailingMembers(unittest.TestCase):
             renewed.append(request.path.split("/")[2] if request.path.endswith("/heartbeat") else "")
             return self.registry.api.respond(request.method, request.path, request.headers, request.body)
 
-        def hang(request: Received) -> Optional[Behaviour]:
+        def hang(request: Received) -> Behaviour | None:
             return StaySilent()
 
         with ScriptedServer(respond) as other:
             lock = self.client(other.url).lock("job", ttl=2).acquire()
             ttl = {"heartbeat_interval": 1.9, "unhealthy_after": 2}
-            log: List[str] = []
+            log: list[str] = []
             block = self.client(other.url).registered("job", "1.0.0", INTERFACES, ttl=ttl, candidate=True, lead=Work("a", log))
             with block as leader:
                 soon(lambda: log)
@@ -299,7 +297,7 @@ class WithFailingMembers(unittest.TestCase):
                 self.registry.instead = None
 
     def test_a_first_request_without_members_fails_like_any_other_call(self) -> None:
-        async def acquire(wait: Optional[float]) -> None:
+        async def acquire(wait: float | None) -> None:
             await asyncio.wait_for(client.lock_async("job", wait=wait).acquire(), SOON_SECONDS)
 
         with ManifestClient(unused_url(), retries=0, timeout=0.2) as client:

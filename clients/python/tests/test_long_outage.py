@@ -8,7 +8,7 @@ import json
 import threading
 import unittest
 from dataclasses import replace
-from typing import Any, List, Optional
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -239,7 +239,7 @@ class AgeOfCopies(Base):
             for each in order.take(SentEvent(event=event, data=json.dumps(data), id="1"), None):
                 view._take(each, frozenset(names))
 
-        def ages() -> List[Optional[float]]:
+        def ages() -> list[float | None]:
             return [view.age(name) for name in names]
 
         receive("current", record("web", "one"))
@@ -292,7 +292,7 @@ class CallsByName(Base):
         released, responded = threading.Event(), threading.Event()
         self.addCleanup(released.set)
 
-        def hang(_: Received) -> Optional[Behaviour]:
+        def hang(_: Received) -> Behaviour | None:
             released.wait(10)
             responded.set()
             return None

@@ -1,7 +1,8 @@
 """Which members a client uses: addresses, its own order, avoidance, background checks and discovery."""
 
 import unittest
-from typing import Any, Dict, List, Mapping, Optional, Set
+from collections.abc import Mapping
+from typing import Any
 
 import support  # noqa: F401
 from support.fake_clock import FakeClock
@@ -32,8 +33,9 @@ class Addresses(unittest.TestCase):
         self.assertEqual([str(each) for each in parse_addresses(["http://a:1", "http://b:2"])], ["http://a:1", "http://b:2"])
 
     def test_rejects_other_text_and_names_the_argument(self) -> None:
-        wrong: List[Any] = ["localhost:8500", "ftp://a", "http://", "http://a:x", "http://a:99999", "http://a?x=1", ","]
-        for value in [*wrong, [], [5], 5]:
+        wrong: list[Any] = ["localhost:8500", "ftp://a", "http://", "http://a:x", "http://a:99999", "http://a?x=1", ","]
+        wrong += [[], [5], 5]
+        for value in wrong:
             with self.subTest(value), self.assertRaises(ValidationError) as caught:
                 parse_addresses(value)
             self.assertEqual(caught.exception.field, "manifest_url")
@@ -49,11 +51,11 @@ class Addresses(unittest.TestCase):
 class FakeMember(Member):
     """A member that reports the status that a test sets."""
 
-    def __init__(self, address: Address, cluster: "Cluster") -> None:
+    def __init__(self, address: Address, cluster: Cluster) -> None:
         super().__init__(address)
         self.cluster = cluster
 
-    def status(self, headers: Mapping[str, str], limit_seconds: float = 2.0) -> Dict[str, Any]:
+    def status(self, headers: Mapping[str, str], limit_seconds: float = 2.0) -> dict[str, Any]:
         self.cluster.asked.append(str(self.address))
         if "Authorization" in headers:
             self.cluster.got_token.add(str(self.address))
@@ -68,13 +70,13 @@ class FakeMember(Member):
 
 class Cluster:
     def __init__(self, *urls: str) -> None:
-        self.asked: List[str] = []
-        self.got_token: Set[str] = set()
-        self.unhealthy: Set[str] = set()
+        self.asked: list[str] = []
+        self.got_token: set[str] = set()
+        self.unhealthy: set[str] = set()
         self.members = [{"id": f"node-{n}", "rest_address": url} for n, url in enumerate(urls)]
-        self.statuses: Dict[str, Optional[Dict[str, Any]]] = {url: self.status(f"node-{n}") for n, url in enumerate(urls)}
+        self.statuses: dict[str, dict[str, Any] | None] = {url: self.status(f"node-{n}") for n, url in enumerate(urls)}
 
-    def status(self, node: str, identity: str = "this") -> Dict[str, Any]:
+    def status(self, node: str, identity: str = "this") -> dict[str, Any]:
         return {"cluster_identity": identity, "node": node, "leader": "node-0", "members": self.members}
 
 
@@ -99,7 +101,7 @@ class Choice(unittest.TestCase):
             self.time.environment,
         )
 
-    def order(self, members: Members) -> List[str]:
+    def order(self, members: Members) -> list[str]:
         return [str(known.address) for known in members._members]
 
     def test_clients_have_random_orders(self) -> None:

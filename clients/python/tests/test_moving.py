@@ -6,9 +6,10 @@ import signal
 import socket
 import time
 import unittest
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Callable
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401

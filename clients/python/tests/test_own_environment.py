@@ -5,7 +5,8 @@ import json
 import os
 import pathlib
 import unittest
-from typing import Any, Callable, Dict, Iterable, List
+from collections.abc import Callable, Iterable
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -20,7 +21,7 @@ from chora_manifest_client.testing.validation import RECORD_FIELDS
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/environment-cases.json"
 
 
-def ids_of(records: Iterable[ServiceRecord]) -> List[str]:
+def ids_of(records: Iterable[ServiceRecord]) -> list[str]:
     return [record["id"] for record in records]
 
 
@@ -35,7 +36,7 @@ class OwnEnvironment(unittest.TestCase):
         return client
 
     def put(self, id: str, region: str = "", **metadata: Any) -> None:
-        place: Dict[str, Any] = {"datacenter": region, "distance": 100} if region else {}
+        place: dict[str, Any] = {"datacenter": region, "distance": 100} if region else {}
         self.registry.list_instance("web", id, metadata=metadata, **place)
 
     # The test registry is one region, and would drop the fields of a copy.
@@ -54,7 +55,7 @@ class OwnEnvironment(unittest.TestCase):
                     if "tag" not in case:
                         self.check_choices(client, cache, case, step["uses"])
 
-    def check_lists(self, client: ManifestClient, cache: CachedRegistry, case: Any, uses: List[str]) -> None:
+    def check_lists(self, client: ManifestClient, cache: CachedRegistry, case: Any, uses: list[str]) -> None:
         filters = {name: case[name] for name in ("tag", "datacenter") if name in case}
         self.assertEqual(ids_of(client.get_instances("web", **filters)), uses)
         self.assertEqual(ids_of(asyncio.run(client.lookup_async("web", **filters)).instances), uses)
@@ -63,10 +64,10 @@ class OwnEnvironment(unittest.TestCase):
         self.registry.await_that(lambda: ids_of(cache.get_instances("web", **filters)) == uses)
         self.registry.await_that(lambda: ids_of(asyncio.run(cache.list_services_async(**filters))) == uses)
 
-    def check_choices(self, client: ManifestClient, cache: CachedRegistry, case: Any, uses: List[str]) -> None:
+    def check_choices(self, client: ManifestClient, cache: CachedRegistry, case: Any, uses: list[str]) -> None:
         other = self.connect(environment="development")
         region, named = case.get("datacenter"), case["environment"]
-        choices: List[Callable[[], ServiceRecord]] = [
+        choices: list[Callable[[], ServiceRecord]] = [
             lambda: client.get_service("web", datacenter=region),
             lambda: client.resolve(["web"], datacenter=region)["web"],
             lambda: client.wait_for(["web"], 0.001, datacenter=region)["web"],

@@ -7,7 +7,7 @@ import socket
 import socketserver
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Optional
+from typing import Any
 from unittest import mock
 from urllib.parse import urlsplit
 
@@ -17,7 +17,7 @@ from chora_manifest_client import ManifestClient, testing
 from chora_manifest_client.testing import rest
 
 
-def machine_address() -> Optional[str]:
+def machine_address() -> str | None:
     """Connecting a UDP socket only chooses a route, and sends nothing."""
     with socket.socket(type=socket.SOCK_DGRAM) as route:
         return None if route.connect_ex(("203.0.113.1", 9)) else str(route.getsockname()[0])
@@ -31,7 +31,7 @@ CASES = [("localhost", "0.0.0.0", "127.0.0.1"), (MACHINE, "127.0.0.1", "127.0.0.
 
 @unittest.skipUnless(MACHINE, "this machine has no network")
 class OwnHost(unittest.TestCase):
-    def client_of_members_at(self, host: Optional[str]) -> ManifestClient:
+    def client_of_members_at(self, host: str | None) -> ManifestClient:
         registry = testing.TestRegistry().__enter__()
         self.addCleanup(registry.__exit__, None, None, None)
         client = ManifestClient(registry.url)
@@ -49,11 +49,11 @@ class OwnHost(unittest.TestCase):
         return client
 
     @staticmethod
-    def host_in(client: ManifestClient) -> Optional[str]:
+    def host_in(client: ManifestClient) -> str | None:
         return urlsplit(client.wait_for(["billing"])["billing"]["interfaces"]["REST"]).hostname
 
     def test_a_server_gets_the_address_of_its_machine_unless_it_or_the_members_use_loopback(self) -> None:
-        def look(client: ManifestClient) -> Optional[str]:
+        def look(client: ManifestClient) -> str | None:
             host = self.host_in(client)
             os.kill(os.getpid(), signal.SIGTERM)
             return host
@@ -67,7 +67,7 @@ class OwnHost(unittest.TestCase):
             self.doCleanups()
 
     def test_a_port_follows_the_same_rule(self) -> None:
-        async def look(client: ManifestClient, port: int) -> Optional[str]:
+        async def look(client: ManifestClient, port: int) -> str | None:
             async with client.serving_async("billing", "1.0.0", port):
                 return await asyncio.to_thread(self.host_in, client)
 

@@ -3,7 +3,7 @@
 import asyncio
 import os
 import unittest
-from typing import Any, Dict, Optional
+from typing import Any
 from unittest import mock
 
 from support.fake_registry import FakeRegistry
@@ -25,7 +25,7 @@ class OwnRegistrations(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def places_of(self, name: str) -> Dict[str, Optional[str]]:
+    def places_of(self, name: str) -> dict[str, str | None]:
         records = self.connect("staging").get_instances(name, include_environment="*")
         return {record["id"]: record.get("metadata", {}).get("environment") for record in records}
 
@@ -39,7 +39,7 @@ class OwnRegistrations(unittest.TestCase):
         client.register(name, "1.0.0", ADDRESS, given, instance_id="once")
         client.register(name, "1.0.0", ADDRESS, {"environment": "production"}, instance_id="named")
 
-        async def find_places() -> Dict[str, Optional[str]]:
+        async def find_places() -> dict[str, str | None]:
             await client.register_async(name, "1.0.0", ADDRESS, instance_id="once-async")
             async with client.registered_async(name, "1.0.0", ADDRESS, instance_id="kept-async"):
                 return self.places_of(name)
@@ -51,7 +51,7 @@ class OwnRegistrations(unittest.TestCase):
 
     def test_a_candidate_or_a_permanent_instance_must_name_its_environment_outside_previews_and_production(self) -> None:
         for field, kind in (("candidate", "a candidate"), ("permanent", "a permanent instance")):
-            flag: Dict[str, Any] = {field: True}
+            flag: dict[str, Any] = {field: True}
             staging, refusal = self.connect("staging"), f"runs in staging, so {kind} must name its environment"
             self.assertRaisesRegex(ValidationError, refusal, staging.register, field, "1.0.0", ADDRESS, **flag)
             with self.assertRaisesRegex(ValidationError, refusal):

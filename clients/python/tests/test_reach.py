@@ -3,7 +3,7 @@
 import json
 import pathlib
 import unittest
-from typing import Any, Dict, cast
+from typing import Any, cast
 
 from support.records import record
 
@@ -16,7 +16,7 @@ CASES = json.loads((pathlib.Path(__file__).parents[3] / "test/client-cases/reach
 IN_METADATA = ("environment", "manifest_shared")
 
 
-def record_of(case: Dict[str, Any], given: Dict[str, Any]) -> ServiceRecord:
+def record_of(case: dict[str, Any], given: dict[str, Any]) -> ServiceRecord:
     told = {name: case[name] for name in ("claims", "caller") if name in case}
     fields = {name: value for name, value in given.items() if name not in IN_METADATA}
     metadata = {name: given[name] for name in IN_METADATA if name in given}

@@ -4,7 +4,7 @@ import asyncio
 import json
 import pathlib
 import unittest
-from typing import Any, Dict, List
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -19,8 +19,8 @@ from chora_manifest_client.watch_events import WatchEvent
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/nearest-cases.json"
 
 
-def events_of(step: Dict[str, Any], revision: int) -> List[WatchEvent]:
-    def event(type: str, given: Dict[str, Any]) -> WatchEvent:
+def events_of(step: dict[str, Any], revision: int) -> list[WatchEvent]:
+    def event(type: str, given: dict[str, Any]) -> WatchEvent:
         whole: Any = record("web", **given)
         return WatchEvent(type=type, revision=revision, record=whole)
 
@@ -57,7 +57,7 @@ class Regions(unittest.TestCase):
     def test_every_lookup_sends_the_region(self) -> None:
         client = self.client
         with CachedRegistry(client) as cache:
-            lookups: List[Any] = [
+            lookups: list[Any] = [
                 lambda region: client.get_service("s", datacenter=region),
                 lambda region: client.resolve(["s"], datacenter=region),
                 lambda region: client.get_catalog(datacenter=region),
@@ -82,7 +82,7 @@ class Regions(unittest.TestCase):
     def test_errors_name_the_region(self) -> None:
         client = self.client
         with CachedRegistry(client) as cache:
-            lookups: List[Any] = [
+            lookups: list[Any] = [
                 lambda: client.resolve(["x"], datacenter="nearest"),
                 lambda: client.wait_for(["x"], datacenter="nearest", timeout=0),
                 lambda: cache.get_service("x", datacenter="nearest"),

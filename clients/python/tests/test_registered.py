@@ -13,7 +13,7 @@ import threading
 import time
 import unittest
 import warnings
-from typing import Any, List, Optional
+from typing import Any
 from unittest import mock
 
 import support
@@ -23,6 +23,7 @@ from support.scripted_server import Behaviour, Received, refuse
 from chora_manifest_client import ManifestClient, ManifestError, OutcomeUnknownError, UnavailableError, ValidationError
 from chora_manifest_client.environment import Environment
 from chora_manifest_client.exit_handlers import ExitHandlers
+from chora_manifest_client.locks.term import AsyncLead, Lead
 
 PRELUDE = """
 import asyncio, atexit, os, signal, sys, time
@@ -126,14 +127,14 @@ class Blocks(Base):
                 raise KeyError("x")
 
     def test_deregisters_although_each_await_is_cancelled_as_by_anyio(self) -> None:
-        async def serve(entered: "asyncio.Future[None]") -> None:
+        async def serve(entered: asyncio.Future[None]) -> None:
             async with ManifestClient(self.registry.url) as client:
                 async with client.registered_async("s", "1.0.0", {"CLI": "s"}):
                     entered.set_result(None)
                     await asyncio.sleep(30)
 
         async def main() -> None:
-            entered: "asyncio.Future[None]" = asyncio.get_running_loop().create_future()
+            entered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             task = asyncio.ensure_future(serve(entered))
             await entered
             while not task.done():
@@ -150,9 +151,9 @@ class Blocks(Base):
                 self.fail("the block ran")
 
     def test_it_keeps_trying_until_a_member_takes_the_registration(self) -> None:
-        failures: List[int] = []
+        failures: list[int] = []
 
-        def refuse_first(_: Received) -> Optional[Behaviour]:
+        def refuse_first(_: Received) -> Behaviour | None:
             return None if self.registry.log else refuse(503, "service_unavailable", retryable=True)
 
         def note(_: Exception, count: int) -> None:
@@ -221,7 +222,7 @@ class Blocks(Base):
         for name in ("registered", "register", "lock"):
             blocking, other = (inspect.signature(getattr(ManifestClient, form)) for form in (name, f"{name}_async"))
             # The asynchronous form takes a coroutine function as `lead`.
-            expected = [str(each).replace("[Lead]", "[AsyncLead]") for each in blocking.parameters.values()]
+            expected = [str(each).replace(str(Lead), str(AsyncLead)) for each in blocking.parameters.values()]
             self.assertEqual([str(each) for each in other.parameters.values()], expected)
 
     def test_an_unknown_keyword_is_a_type_error(self) -> None:
@@ -267,7 +268,7 @@ class Blocks(Base):
     def test_a_task_that_is_cancelled_while_it_registers_leaves_nothing_behind(self) -> None:
         asked, go_on = threading.Event(), threading.Event()
 
-        def hold(request: Received) -> Optional[Behaviour]:
+        def hold(request: Received) -> Behaviour | None:
             if request.method == "POST":
                 asked.set()
                 go_on.wait(10)
@@ -296,7 +297,7 @@ class Signals(Base):
             self.addCleanup(signal.signal, number, signal.getsignal(number))
 
     def test_a_program_continues_for_a_moment_between_the_deregistration_and_the_signal(self) -> None:
-        received: List[float] = []
+        received: list[float] = []
         signal.signal(signal.SIGTERM, lambda *_: received.append(time.monotonic()))
         with self.client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
             with self.client.registered("t", "1.0.0", {"CLI": "t"}, handle_signals=True):
@@ -308,11 +309,11 @@ class Signals(Base):
         self.assertEqual((len(received), self.registry.count("DELETE")), (1, 2))
 
     def test_an_event_loop_continues_while_a_signal_deregisters_and_a_moment_after_that(self) -> None:
-        received: List[int] = []
+        received: list[int] = []
         signal.signal(signal.SIGTERM, lambda *_: received.append(len(self.registry.listed)))
         requested, may_respond = threading.Event(), threading.Event()
 
-        def hold(request: Received) -> Optional[Behaviour]:
+        def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
                 may_respond.wait(10)
@@ -336,12 +337,12 @@ class Signals(Base):
         self.assertEqual(received, [0])
 
     def test_an_event_loop_continues_if_a_signal_arrives_while_the_block_ends(self) -> None:
-        received: List[int] = []
+        received: list[int] = []
         signal.signal(signal.SIGTERM, lambda *_: received.append(len(self.registry.listed)))
         requested, may_respond = threading.Event(), threading.Event()
         self.addCleanup(may_respond.set)
 
-        def hold(request: Received) -> Optional[Behaviour]:
+        def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
                 may_respond.wait(10)
@@ -365,7 +366,7 @@ class Signals(Base):
         self.assertEqual(received, [0])
 
     def test_a_signal_deregisters_before_it_reaches_the_handler_of_an_event_loop(self) -> None:
-        events: List[Any] = []
+        events: list[Any] = []
 
         async def main() -> None:
             loop, received = asyncio.get_running_loop(), asyncio.Event()
@@ -391,7 +392,7 @@ class Signals(Base):
 
     @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")
     def test_a_signal_for_a_forked_child_does_not_reach_the_event_loop_of_its_parent(self) -> None:
-        received: List[str] = []
+        received: list[str] = []
 
         async def main() -> None:
             asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, received.append, "SIGTERM")
@@ -419,7 +420,7 @@ class Signals(Base):
         self.assertIn("loop.add_signal_handler was called in the block", logs.output[0])
 
     def test_an_event_loop_that_ended_within_a_block_does_not_disturb_the_next_one(self) -> None:
-        instances: List[Any] = []
+        instances: list[Any] = []
 
         async def enter() -> None:
             instances.append(self.client.registered_async("s", "1.0.0", {"CLI": "s"}, handle_signals=True))
@@ -435,7 +436,7 @@ class Signals(Base):
         self.assertEqual(signal.set_wakeup_fd(-1), -1)
 
     def test_many_registrations_end_together(self) -> None:
-        received: List[int] = []
+        received: list[int] = []
         signal.signal(signal.SIGTERM, lambda number, _: received.append(number))
         blocks = [ExitHandlers(lambda: False, lambda: None, True) for _ in range(2_000)]
         for block in blocks:
@@ -459,7 +460,7 @@ class Signals(Base):
         asyncio.run(main())
 
     def test_a_program_receives_a_signal_at_once_if_it_is_repeated_or_the_block_ends(self) -> None:
-        received: List[int] = []
+        received: list[int] = []
         signal.signal(signal.SIGTERM, lambda number, _: received.append(number))
 
         async def main(repeats: int) -> None:
@@ -474,7 +475,7 @@ class Signals(Base):
             received.clear()
 
     def test_a_signal_between_attempts_first_deregisters_a_registration_without_response(self) -> None:
-        listed: List[int] = []
+        listed: list[int] = []
         signal.signal(signal.SIGTERM, lambda *_: listed.append(len(self.registry.listed)))
         environment = Environment(sleep=lambda _: os.kill(os.getpid(), signal.SIGTERM))
         self.lose_next_response()
@@ -502,7 +503,7 @@ class Signals(Base):
                 self.fail("the block ran")
 
     def test_handlers_are_put_back_unless_the_program_set_others_meanwhile(self) -> None:
-        calls: List[str] = []
+        calls: list[str] = []
 
         def before(*_: Any) -> None:
             calls.append("before")
@@ -540,7 +541,7 @@ class Signals(Base):
         before = signal.getsignal(signal.SIGTERM)
         requested, may_respond = threading.Event(), threading.Event()
 
-        def hold(request: Received) -> Optional[Behaviour]:
+        def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
                 may_respond.wait(10)
@@ -587,7 +588,7 @@ class Signals(Base):
                 handlers.append(signal.getsignal(signal.SIGTERM))
                 self.assertEqual(len(self.registry.listed), 1)
 
-        handlers: List[Any] = []
+        handlers: list[Any] = []
         thread = threading.Thread(target=enter)
         with self.assertLogs("chora_manifest_client", "WARNING") as logs:
             thread.start()
@@ -597,14 +598,14 @@ class Signals(Base):
 
 
 class Programs(Base):
-    def start(self, program: str) -> "subprocess.Popen[str]":
+    def start(self, program: str) -> subprocess.Popen[str]:
         arguments = [sys.executable, "-B", "-c", PRELUDE + program, str(support.PROJECT / "src"), self.registry.url]
         process = subprocess.Popen(arguments, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process
 
-    def outcome(self, process: "subprocess.Popen[str]") -> int:
+    def outcome(self, process: subprocess.Popen[str]) -> int:
         _, complaints = process.communicate(timeout=20)
         self.complaints = complaints
         return process.returncode
@@ -654,7 +655,7 @@ with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=%s):
                 requested, may_respond = threading.Event(), threading.Event()
                 self.addCleanup(may_respond.set)
 
-                def hold(request: Received) -> Optional[Behaviour]:
+                def hold(request: Received) -> Behaviour | None:
                     if request.method == "POST":
                         body = self.registry.api.respond("POST", request.path, request.headers, request.body)
                         requested.set()

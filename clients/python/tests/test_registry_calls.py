@@ -3,7 +3,7 @@
 import socket
 import time
 import unittest
-from typing import Any, List
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -198,7 +198,7 @@ class Retries(unittest.TestCase):
         down = unused_url()
         with self.assertRaises(OutcomeUnknownError):
             self.calls(self.server(HangUp()).url, down, retries=1).call(WRITE)
-        cases: List[Any] = [
+        cases: list[Any] = [
             (self.calls(self.server(HangUp()).url), READ),
             (self.calls(down), WRITE),
             (self.calls(self.server(UNAVAILABLE).url), WRITE),

@@ -1,5 +1,5 @@
 import unittest
-from typing import Any, Dict, List
+from typing import Any
 
 import support  # noqa: F401
 from support.records import record
@@ -10,14 +10,14 @@ from chora_manifest_client.waiting import Resolution
 
 
 class Turns(unittest.TestCase):
-    def choose(self, rotation: Rotation, *records: Dict[str, Any]) -> str:
+    def choose(self, rotation: Rotation, *records: dict[str, Any]) -> str:
         chosen: Any = rotation.choose(records)  # type: ignore[arg-type]
         return str(chosen["id"])
 
     def test_instances_that_are_up_are_chosen_in_turn(self) -> None:
         rotation = Rotation(lambda: 0.5)
         three = [record(id=f"o-{n}") for n in range(3)]
-        found: List[str] = [self.choose(rotation, *three) for _ in range(5)]
+        found: list[str] = [self.choose(rotation, *three) for _ in range(5)]
         self.assertEqual(found, ["o-1", "o-2", "o-0", "o-1", "o-2"])
 
     def test_only_the_best_health_is_chosen(self) -> None:
@@ -40,7 +40,7 @@ class Turns(unittest.TestCase):
     def test_the_same_instances_are_examined_once(self) -> None:
         looks = []
 
-        class Watched(Dict[str, Any]):
+        class Watched(dict[str, Any]):
             def get(self, key: str, default: Any = None) -> Any:
                 looks.append(key)
                 return super().get(key, default)

@@ -9,7 +9,6 @@ import unittest
 from http.client import HTTPConnection, HTTPResponse, IncompleteRead
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Dict
 from urllib.parse import urlsplit
 
 import support  # noqa: F401
@@ -49,7 +48,7 @@ class Wsgiref(unittest.TestCase):
         self.addCleanup(connection.close)
         return connection
 
-    def call(self, method: str, path: str, headers: Dict[str, str], body: bytes = b"") -> HTTPResponse:
+    def call(self, method: str, path: str, headers: dict[str, str], body: bytes = b"") -> HTTPResponse:
         connection = self.connect()
         connection.request(method, path, body, headers)
         response = connection.getresponse()

@@ -3,7 +3,7 @@
 import json
 import threading
 import unittest
-from typing import Any, Dict, List, Tuple
+from typing import Any
 
 import support  # noqa: F401
 from support.events import marker
@@ -13,11 +13,11 @@ from chora_manifest_client import ManifestClient
 from chora_manifest_client.service_view import ServiceView
 
 
-def event(kind: str, revision: int, data: Dict[str, Any]) -> str:
+def event(kind: str, revision: int, data: dict[str, Any]) -> str:
     return f"id: {revision}\nevent: {kind}\ndata: {json.dumps(data)}\n\n"
 
 
-def record(id: str, revision: int, **fields: str) -> Dict[str, Any]:
+def record(id: str, revision: int, **fields: str) -> dict[str, Any]:
     time = f"2026-01-01T12:00:00.00{revision}Z"
     return {"name": "s", "id": id, "metadata": {"of": id}, "revision": revision, "last_heartbeat": time, **fields}
 
@@ -30,7 +30,7 @@ GROUP = event("statuses", 4, {"name": "s", "status": "up", **LISTS})
 
 
 class Groups(unittest.TestCase):
-    def follow(self, *streams: Stream) -> Tuple[Any, List[str]]:
+    def follow(self, *streams: Stream) -> tuple[Any, list[str]]:
         server = ScriptedServer(*streams)
         self.addCleanup(server.stop)
         self.addCleanup(lambda: [each.end() for each in streams])

@@ -9,8 +9,9 @@ import time
 import unittest
 import urllib.error
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Iterator, List, Optional
+from typing import Any
 from unittest import mock
 
 import support
@@ -60,7 +61,7 @@ class Registry(unittest.TestCase):
         self.assertNotIn("headers", shown)
 
     def test_a_ttl_check_follows_the_heartbeats(self) -> None:
-        def states() -> List[Any]:
+        def states() -> list[Any]:
             return [(each["id"], each["status"], each["checks"][0]["status"]) for each in self.client.list_services()]
 
         self.client.register("s", "1.0.0", {"CLI": "x"}, instance_id="a", checks=[{"type": "ttl"}])
@@ -88,7 +89,7 @@ class Registry(unittest.TestCase):
         self.assertLessEqual(check.items(), shown.items())
 
     def test_names_what_is_wrong_with_checks(self) -> None:
-        cases: List[Any] = [
+        cases: list[Any] = [
             ({"type": "tcp"}, "checks"),
             (["tcp"], "checks"),
             ([{"type": "tcp"}] * 9, "checks"),
@@ -181,7 +182,7 @@ class Registry(unittest.TestCase):
         self.assertEqual(self.client.wait_for(["manifest"])["manifest"]["interfaces"], {"REST": self.registry.url})
 
     def test_starts_in_milliseconds(self) -> None:
-        times: List[float] = []
+        times: list[float] = []
         for _ in range(5):
             began = time.perf_counter()
             with TestRegistry() as registry:
@@ -348,7 +349,7 @@ class Registry(unittest.TestCase):
         first = self.client.history(limit=3, type=["registered", "updated", "expired"], service="billing")
         rest = asyncio.run(self.client.history_async(before=first["next"], type=["registered", "updated", "expired"]))
         self.assertEqual([each["type"] for each in rest["changes"]], ["registered", "registered"])
-        before: Optional[int] = None
+        before: int | None = None
         count = 0
         while count < 7:
             page = self.client.history(grouped=True, limit=1, before=before)
@@ -455,7 +456,7 @@ class Registry(unittest.TestCase):
 
 class Program(unittest.TestCase):
     def test_serves_programs_in_other_languages_until_it_is_terminated(self) -> None:
-        command: List[Any] = [sys.executable, "-B", "-m", "chora_manifest_client.testing", "--port", "0"]
+        command: list[Any] = [sys.executable, "-B", "-m", "chora_manifest_client.testing", "--port", "0"]
         source = Path(support.PROJECT) / "src"
         with subprocess.Popen(command, cwd=source, stdout=subprocess.PIPE, text=True) as process:
             assert process.stdout is not None

@@ -7,7 +7,8 @@ import signal
 import threading
 import time
 import unittest
-from typing import Any, Callable, Dict, List
+from collections.abc import Callable
+from typing import Any
 
 import support  # noqa: F401
 from support.fake_registry import FakeRegistry
@@ -37,8 +38,8 @@ class Base(unittest.TestCase):
 
     def both(self, name: str, *arguments: Any, **named: Any) -> Any:
         """Makes the call and its asynchronous form, compares the results or errors, and returns one of them."""
-        outcomes: List[Any] = []
-        calls: List[Callable[[], Any]] = [
+        outcomes: list[Any] = []
+        calls: list[Callable[[], Any]] = [
             lambda: getattr(self.client, name)(*arguments, **named),
             lambda: asyncio.run(getattr(self.client, f"{name}_async")(*arguments, **named)),
         ]
@@ -69,7 +70,7 @@ class TotalLoss(Base):
 
 class Resolve(Base):
     def test_returns_a_record_of_each_service_with_one_request(self) -> None:
-        found: Dict[str, Any] = self.client.resolve(["b", "a", "b"])
+        found: dict[str, Any] = self.client.resolve(["b", "a", "b"])
         self.assertEqual({name: each["id"] for name, each in found.items()}, {"b": "b-1", "a": "a-1"})
         self.assertEqual(list(found), ["b", "a"])
         self.assertEqual(self.registry.requests, ["/v1/services?service=b&service=a&limit=1000&cursor="])
@@ -109,7 +110,7 @@ class Resolve(Base):
         self.assertIsInstance(self.both("resolve", ["a", "b", "ill"]), UnavailableError)
 
     def test_wrong_names_are_rejected_by_position(self) -> None:
-        cases: List[Any] = [("a", "names"), (None, "names"), (["a", "B"], "names[1]"), ([None], "names[0]")]
+        cases: list[Any] = [("a", "names"), (None, "names"), (["a", "B"], "names[1]"), ([None], "names[0]")]
         for names, field in cases:
             with self.subTest(names):
                 self.assertEqual(self.both("resolve", names).field, field)
@@ -121,7 +122,7 @@ class Wait(Base):
         self.assertEqual(self.both("wait_for", ["a"], float("inf"))["a"]["id"], "a-1")
 
     def test_a_signal_ends_the_wait_even_if_the_handler_before_only_notes_it(self) -> None:
-        noted: List[int] = []
+        noted: list[int] = []
         before = signal.signal(signal.SIGTERM, lambda number, _: noted.append(number))
         self.addCleanup(signal.signal, signal.SIGTERM, before)
 
@@ -141,7 +142,7 @@ class Wait(Base):
     def test_waits_until_all_are_up_and_reports_progress(self) -> None:
         for is_async in (False, True):
             self.registry.list_instance("ill", "ill-1", "unhealthy")
-            reported: List[WaitProgress] = []
+            reported: list[WaitProgress] = []
 
             def progress(now: WaitProgress) -> None:
                 reported.append(now)
@@ -164,7 +165,7 @@ class Wait(Base):
             self.registry.remove_instance("late", "late-1")
 
     def test_one_watch_is_enough_however_long_it_takes(self) -> None:
-        found: List[Any] = []
+        found: list[Any] = []
         thread = threading.Thread(target=lambda: found.append(self.client.wait_for(["a", "late"], timeout=None)))
         thread.start()
         self.registry.await_that(lambda: bool(self.registry.watches))
@@ -187,7 +188,7 @@ class Wait(Base):
         self.assertEqual(list(self.both("wait_for", ["a"], 0)), ["a"])
 
     def test_waits_for_the_registry(self) -> None:
-        attempts: List[Any] = []
+        attempts: list[Any] = []
 
         def respond(_: Any) -> Any:
             attempts.append(None)

@@ -6,7 +6,7 @@ import signal
 import threading
 import time
 import unittest
-from typing import Any, List, Optional, Tuple
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -26,10 +26,10 @@ from chora_manifest_client import (
     event_stream,
 )
 
-Told = Tuple[str, Optional[str], Optional[int]]
+Told = tuple[str, str | None, int | None]
 
 
-def take(watch: Watch, count: int) -> List[Told]:
+def take(watch: Watch, count: int) -> list[Told]:
     return [(event.type, event.id, event.revision) for _, event in zip(range(count), watch)]
 
 
@@ -45,7 +45,7 @@ class Base(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def asked(self, server: ScriptedServer) -> List[str]:
+    def asked(self, server: ScriptedServer) -> list[str]:
         return [each.path.partition("?")[2] for each in server.received]
 
 
@@ -106,7 +106,7 @@ class Events(Base):
 
     def test_wrong_arguments_are_named(self) -> None:
         client = self.client(unused_url())
-        cases: List[Tuple[str, Any]] = [
+        cases: list[tuple[str, Any]] = [
             ("from_revision", -1), ("patience", "5"), ("metadata", ["a"]), ("metadata.a", {"a": [1]}),
         ]  # fmt: skip
         for field, value in cases:
@@ -287,7 +287,7 @@ class Resuming(Base):
 
     def test_a_refusal_is_raised_and_ends_the_watch(self) -> None:
         page = Respond(200, raw=b"<html>")
-        cases: List[Tuple[Any, Any]] = [
+        cases: list[tuple[Any, Any]] = [
             (refuse(400, "invalid_parameter", field="status"), ValidationError),
             (refuse(401, "unauthorized"), UnauthorizedError),
             (refuse(404, "not_found"), ManifestError),
@@ -308,7 +308,7 @@ class Ending(Base):
                 stream = Stream(marker("progress", 4))
                 client = self.client(self.serve(stream).url)
                 watch = client.watch()
-                ended: "queue.SimpleQueue[List[Any]]" = queue.SimpleQueue()
+                ended: queue.SimpleQueue[list[Any]] = queue.SimpleQueue()
                 thread = threading.Thread(target=lambda: ended.put(list(watch)))
                 thread.start()
                 self.assertTrue(stream.is_open.wait(10))
@@ -325,7 +325,7 @@ class Ending(Base):
         self.assertEqual(list(watch), [])
 
     def test_an_outage_causes_one_warning(self) -> None:
-        attempts: "queue.SimpleQueue[Exception]" = queue.SimpleQueue()
+        attempts: queue.SimpleQueue[Exception] = queue.SimpleQueue()
         client = self.client(unused_url())
         watch = Watch(client._calls, (), on_interrupted=attempts.put)
         with self.assertLogs("chora_manifest_client", "INFO") as logged:
@@ -340,7 +340,7 @@ class Ending(Base):
     def test_closing_wakes_whoever_waits_for_a_node(self) -> None:
         client = self.client(unused_url())
         watch = client.watch()
-        ended: "queue.SimpleQueue[List[Any]]" = queue.SimpleQueue()
+        ended: queue.SimpleQueue[list[Any]] = queue.SimpleQueue()
         with self.assertLogs("chora_manifest_client", "INFO"):
             thread = threading.Thread(target=lambda: ended.put(list(watch)))
             thread.start()

@@ -2,7 +2,7 @@
 
 import asyncio
 import unittest
-from typing import Any, List
+from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
@@ -27,7 +27,7 @@ class Async(unittest.TestCase):
         )
 
         async def main() -> None:
-            told: List[Any] = []
+            told: list[Any] = []
             async with client.watch_async(initial=True) as events:
                 async for event in events:
                     told.append((event.type, event.id))
@@ -48,7 +48,7 @@ class Async(unittest.TestCase):
         async def main() -> None:
             async with client.watch_async() as events:
                 self.assertEqual(events.revision, 4)
-                waiting = asyncio.ensure_future(events.__anext__())
+                waiting = asyncio.ensure_future(anext(events))
                 stream.send(marker("progress", 9))
                 while events.revision != 9:
                     await asyncio.sleep(0.002)
@@ -64,13 +64,13 @@ class Async(unittest.TestCase):
         async def main() -> None:
             async with client.watch_async() as events:
                 for revision in (5, 6, 7):
-                    waiting = asyncio.ensure_future(events.__anext__())
+                    waiting = asyncio.ensure_future(anext(events))
                     await asyncio.sleep(0)
                     waiting.cancel()
                     with self.assertRaises(asyncio.CancelledError):
                         await waiting
                     stream.send(change(revision))
-                    self.assertEqual((await events.__anext__()).revision, revision)
+                    self.assertEqual((await anext(events)).revision, revision)
 
         asyncio.run(main())
 
@@ -78,7 +78,7 @@ class Async(unittest.TestCase):
         async def main(what: str) -> None:
             client = self.client(Stream(marker("progress", 4)))
             async with client.watch_async() as events:
-                waiting = asyncio.ensure_future(events.__anext__())
+                waiting = asyncio.ensure_future(anext(events))
                 await asyncio.sleep(0)
                 events.close() if what == "watch" else client.close()
                 with self.assertRaises(StopAsyncIteration):
@@ -108,7 +108,7 @@ class Async(unittest.TestCase):
                 while not reader._is_full:
                     await asyncio.sleep(0)
                 self.assertEqual(len(reader.ready), 5)
-                self.assertEqual([(await events.__anext__()).revision for _ in range(40)], list(range(1, 41)))
+                self.assertEqual([(await anext(events)).revision for _ in range(40)], list(range(1, 41)))
 
         with mock.patch.object(watch_async, "_READY_AT_MOST", 5):
             asyncio.run(main())
@@ -118,7 +118,7 @@ class Async(unittest.TestCase):
 
         async def main() -> Any:
             events: AsyncWatch = client.watch_async()
-            await events.__anext__()
+            await anext(events)
             return events._reader._thread
 
         thread = asyncio.run(main())

@@ -11,13 +11,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startCluster } from '../../../test/harness/cluster.ts';
-import { howToInstall, httpLibraries, withHttpLibraries } from '../../../test/harness/http-libraries.ts';
-import { runPython } from '../../../test/harness/python.ts';
+import { httpLibraries, withHttpLibraries } from '../../../test/harness/http-libraries.ts';
+import { howToInstallPackages, runPython } from '../../../test/harness/python.ts';
 import { median } from '../percentiles.ts';
 
 const [seconds = '5'] = process.argv.slice(2);
 if (!(Number(seconds) > 0)) throw new Error('Usage: npm run tool -- bench:calls [SECONDS_FOR_EACH_ROW]');
-if (!httpLibraries) throw new Error(`The benchmark needs the HTTP libraries of Python. ${howToInstall}`);
+if (!httpLibraries.every(Boolean))
+  throw new Error(`The benchmark needs the HTTP libraries of Python. ${howToInstallPackages}`);
 
 const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 

@@ -5,7 +5,7 @@ import itertools
 import json
 import sys
 import time
-from typing import Sequence
+from collections.abc import Sequence
 
 from support.http_libraries import Send, sender
 

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import sys
-from typing import Iterator
+from collections.abc import Iterator
 
 import httpx
 from support.http_libraries import Send, sender

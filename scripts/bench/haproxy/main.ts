@@ -4,7 +4,8 @@
  */
 import { ManifestClient } from '../../../src/client/index.ts';
 import { freePorts, startCluster } from '../../../test/harness/cluster.ts';
-import { howToInstall, httpLibraries } from '../../../test/harness/http-libraries.ts';
+import { httpLibraries } from '../../../test/harness/http-libraries.ts';
+import { howToInstallPackages } from '../../../test/harness/python.ts';
 import { type Caller, callsAtOnce, haproxy, type Service, throughHaproxy, withFetch, withHttpx } from './callers.ts';
 import { type Fault, faults, instanceCount, startInstances } from './instances.ts';
 
@@ -14,7 +15,8 @@ const measuredCalls = 480;
 /** Calls that are open when the fault begins fail by chance, in every column. */
 const margin = callsAtOnce / 2;
 
-if (!httpLibraries) throw new Error(`The benchmark needs the HTTP libraries of Python. ${howToInstall}`);
+if (!httpLibraries.every(Boolean))
+  throw new Error(`The benchmark needs the HTTP libraries of Python. ${howToInstallPackages}`);
 if (!haproxy) throw new Error('The benchmark needs HAProxy. Install the package "haproxy".');
 
 /** The argument selects the rows whose titles contain it. */

@@ -1,13 +1,16 @@
 import { test } from 'vitest';
-import { howToInstall, httpLibraries, withHttpLibraries } from '../../harness/http-libraries.ts';
-import { runPython } from '../../harness/python.ts';
+import { httpLibraries, withHttpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages, runPython } from '../../harness/python.ts';
 import { isLongRun } from '../../long-run.ts';
 import { isMissing } from '../programs/program.ts';
 
 /** httpx and httpx2 share their adapters. So the gate tries each of these libraries and each kind of adapter once. */
 const testClasses = ['Httpx', 'AsyncHttpx2', 'Requests', 'Aiohttp', ...(isLongRun ? ['AsyncHttpx', 'Httpx2'] : [])];
 
-test.skipIf(isMissing([httpLibraries], howToInstall)).each(testClasses)('Python calls by name: %s', async (name) => {
-  const environment = { ...withHttpLibraries, MANIFEST_TEST_ALL_LIBRARIES: 'true' };
-  await runPython(['-m', 'unittest', `test_adapters.${name}`], environment);
-});
+test.skipIf(isMissing(httpLibraries, howToInstallPackages)).each(testClasses)(
+  'Python calls by name: %s',
+  async (name) => {
+    const environment = { ...withHttpLibraries, MANIFEST_TEST_ALL_LIBRARIES: 'true' };
+    await runPython(['-m', 'unittest', `test_adapters.${name}`], environment);
+  },
+);

@@ -1,10 +1,11 @@
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { isMissing, startMembers } from '../programs/program.ts';
 import { type Result, Scene } from './scene.ts';
 
-const options = { skip: isMissing([httpLibraries], howToInstall), timeout: 300_000 };
+const options = { skip: isMissing(httpLibraries, howToInstallPackages), timeout: 300_000 };
 const isPost = ({ id }: Result): boolean => id.includes('POST');
 
 test('failing instances and members cost each library only the POSTs that were open there', options, async () => {

@@ -1,19 +1,11 @@
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { type Cluster, startCluster } from '../../harness/cluster.ts';
-import { projectDirectory } from '../../harness/python.ts';
-
-/** Debian's packages are for Debian's Python, which need not be the first one of the path. */
-const python = ['python3', '/usr/bin/python3'].find((program) => succeeds(program, ['-c', 'import grpc']));
-const hasCompiler = succeeds('protoc', ['--version']) && succeeds('which', ['grpc_python_plugin']);
-
-function succeeds(program: string, parameters: readonly string[]): boolean {
-  return spawnSync(program, parameters, { timeout: 30_000 }).status === 0;
-}
+import { hasModules, howToInstallPackages, projectDirectory, python } from '../../harness/python.ts';
 
 let cluster: Cluster | undefined;
 let directory: string | undefined;
@@ -25,10 +17,7 @@ afterEach(async () => {
 test('a gRPC client generated from proto/ in another language registers, streams heartbeats and watches', async ({
   skip,
 }) => {
-  if (!python || !hasCompiler) {
-    const packages = 'python3-grpcio protobuf-compiler protobuf-compiler-grpc libprotobuf-dev';
-    return skip(`grpcio or protoc is missing: apt-get install ${packages}`);
-  }
+  skip(!hasModules('grpc', 'grpc_tools'), howToInstallPackages);
   cluster = await startCluster();
   directory = mkdtempSync(join(tmpdir(), 'manifest-interchange-'));
   const parameters = [

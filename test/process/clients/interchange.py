@@ -5,7 +5,6 @@ Arguments: where to generate, and the gRPC addresses of three members. It prints
 
 import pathlib
 import queue
-import shutil
 import subprocess
 import sys
 import time
@@ -33,10 +32,9 @@ out, first, second, third = sys.argv[1:5]
 status_file = pathlib.Path(out) / "google/rpc/status.proto"
 status_file.parent.mkdir(parents=True)
 status_file.write_text(RPC_STATUS)
-plugin = shutil.which("grpc_python_plugin")
-command = ["protoc", f"-I{PROTO}", f"-I{out}", "-I/usr/include", f"--plugin=protoc-gen-grpc={plugin}"]
+command = [sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTO}", f"-I{out}"]
 files = [str(path) for path in [*PROTO.glob("manifest/v1/*.proto"), status_file]]
-subprocess.run([*command, f"--python_out={out}", f"--grpc_out={out}", *files], check=True)
+subprocess.run([*command, f"--python_out={out}", f"--grpc_python_out={out}", *files], check=True)
 sys.path.insert(0, out)
 google.__path__.append(f"{out}/google")
 from google.rpc import status_pb2  # noqa: E402

@@ -4,7 +4,6 @@ import signal
 import sys
 import threading
 from types import FrameType
-from typing import Optional
 
 from chora_manifest_client import ManifestClient
 
@@ -25,7 +24,7 @@ def send_heartbeats() -> None:
         client.heartbeat(NAME, instance_id)
 
 
-def stop(_signal: int, _frame: Optional[FrameType]) -> None:
+def stop(_signal: int, _frame: FrameType | None) -> None:
     stopped.set()
     heartbeats.join()
     client.deregister(NAME, instance_id)

@@ -1,11 +1,11 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clusterServiceName } from '../../../src/shared/grpc-messages/protocol.ts';
 import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from '../../harness/cluster.ts';
-import { runPython } from '../../harness/python.ts';
+import { hasModules, python, runPython } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 
 let cluster: Cluster;
@@ -30,10 +30,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => cluster?.stop());
 
-/** Debian's packages are for Debian's Python, which need not be the first one of the path. */
-const withGrpc = ['/usr/bin/python3', 'python3'].find((one) => spawnSync(one, ['-c', 'import grpc']).status === 0);
-
-test.skipIf(!withGrpc)('grpcio works with the CA and a token', () => {
+test.skipIf(!hasModules('grpc'))('grpcio works with the CA and a token', () => {
   const program = `
 import grpc, sys
 address, ca, token = sys.argv[1:]
@@ -43,7 +40,7 @@ with grpc.secure_channel(address, tls, [("grpc.enable_http_proxy", 0)]) as chann
     for credentials in (grpc.access_token_call_credentials(token), None):
         print(call.future(b"", timeout=30, credentials=credentials).code().name)`;
   const parameters = ['-c', program, cluster.grpcAddresses[1] ?? '', caFile, token];
-  expect(execFileSync(withGrpc ?? '', parameters, { encoding: 'utf8' })).toBe('OK\nUNAUTHENTICATED\n');
+  expect(execFileSync(python, parameters, { encoding: 'utf8' })).toBe('OK\nUNAUTHENTICATED\n');
 });
 
 test('the Python client and strict ssl work with a secured cluster', async () => {

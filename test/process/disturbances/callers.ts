@@ -1,6 +1,5 @@
 /** Lets a test call by name through the client of any build, with any HTTP library. */
 
-import { httpLibraries } from '../../harness/http-libraries.ts';
 import { Program, withNode, withPython } from './program.ts';
 
 export const libraries = ['fetch', 'httpx', 'requests', 'aiohttp'] as const;
@@ -44,10 +43,7 @@ export class CallerProcesses {
   constructor(root: string) {
     const deliver = (reply: Reply & { readonly serial: number }): void => this.#waiting.get(reply.serial)?.(reply);
     this.#node = new Program(withNode(root, 'caller.mjs'), deliver);
-    this.#python = new Program(
-      withPython(root, 'caller.py', process.env.PYTHON ?? 'python3', [httpLibraries]),
-      deliver,
-    );
+    this.#python = new Program(withPython(root, 'caller.py'), deliver);
   }
 
   async send(settings: CallerSettings, request: CallRequest): Promise<Reply> {

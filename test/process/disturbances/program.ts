@@ -1,7 +1,8 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { python } from '../../harness/python.ts';
 import { noInstallation } from '../no-installation.ts';
 
 /** Says how to start one of the files in `programs/` with the client of a build. */
@@ -16,8 +17,8 @@ export function withNode(root: string, file: string): Launch {
   return { command: [process.execPath, pathOf(file)], env: { BUILD_ROOT: root } };
 }
 
-export function withPython(root: string, file: string, python: string, libraries: readonly string[] = []): Launch {
-  const PYTHONPATH = [...libraries, join(root, 'clients/python/src')].join(delimiter);
+export function withPython(root: string, file: string): Launch {
+  const PYTHONPATH = join(root, 'clients/python/src');
   return { command: [python, pathOf(file)], env: { PYTHONPATH, PYTHONUNBUFFERED: '1' } };
 }
 

@@ -8,7 +8,8 @@
 
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { isMissing } from '../programs/program.ts';
 import { callCases } from './cases/calls.ts';
@@ -35,32 +36,35 @@ const cases = [
   ...callCases,
 ];
 
-describe.skipIf(isMissing([httpLibraries], howToInstall))(`with seed ${seed}, the release does no better when`, () => {
-  let cluster: Cluster | undefined;
-  let contenders: readonly Contender[] = [];
+describe.skipIf(isMissing(httpLibraries, howToInstallPackages))(
+  `with seed ${seed}, the release does no better when`,
+  () => {
+    let cluster: Cluster | undefined;
+    let contenders: readonly Contender[] = [];
 
-  beforeAll(async () => {
-    contenders = await buildContenders(process.env.DISTURBANCE_CANDIDATE);
-    cluster = await Cluster.start({ nodes: 1, env: patientRequests });
-  }, 300_000);
+    beforeAll(async () => {
+      contenders = await buildContenders(process.env.DISTURBANCE_CANDIDATE);
+      cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+    }, 300_000);
 
-  afterAll(async () => {
-    await Promise.all(contenders.map(({ callers }) => callers.stop()));
-    await cluster?.stop();
-  });
-
-  for (const { title, noise, isSkipped, run } of cases) {
-    test.skipIf(isSkipped).concurrent(title, async ({ expect, onTestFinished, onTestFailed }) => {
-      const shared = { registry: cluster?.url(0) ?? '', hooks: { onTestFinished, onTestFailed } };
-      // The contenders run at the same time, so that the load of the machine is the same for all of them.
-      const trials = contenders.map(async (contender) => {
-        const random = new SimulatedRandom(`${seed} ${title}`);
-        return [contender.name, await run({ ...shared, contender, random })] as const;
-      });
-      const rows = toRows(new Map(await finishAll(trials)));
-      console.log([title, ...rows.map(formatRow).sort()].join('\n  '));
-
-      expect(findLosses(rows, candidateName, noise).map(formatRow)).toEqual([]);
+    afterAll(async () => {
+      await Promise.all(contenders.map(({ callers }) => callers.stop()));
+      await cluster?.stop();
     });
-  }
-});
+
+    for (const { title, noise, isSkipped, run } of cases) {
+      test.skipIf(isSkipped).concurrent(title, async ({ expect, onTestFinished, onTestFailed }) => {
+        const shared = { registry: cluster?.url(0) ?? '', hooks: { onTestFinished, onTestFailed } };
+        // The contenders run at the same time, so that the load of the machine is the same for all of them.
+        const trials = contenders.map(async (contender) => {
+          const random = new SimulatedRandom(`${seed} ${title}`);
+          return [contender.name, await run({ ...shared, contender, random })] as const;
+        });
+        const rows = toRows(new Map(await finishAll(trials)));
+        console.log([title, ...rows.map(formatRow).sort()].join('\n  '));
+
+        expect(findLosses(rows, candidateName, noise).map(formatRow)).toEqual([]);
+      });
+    }
+  },
+);

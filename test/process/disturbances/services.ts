@@ -4,25 +4,22 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { InstanceRecord, RegistrationBody } from '../../../src/shared/replicated/records.ts';
-import { findPythonWith } from '../../harness/python.ts';
+import { howToInstallPackages, modulePaths } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { timeoutMs } from '../programs/program.ts';
+import { isMissing, timeoutMs } from '../programs/program.ts';
 import { type Launch, Program, withNode, withPython } from './program.ts';
 import type { Arrival } from './traffic.ts';
 import type { Trial } from './trial.ts';
 
 export type ServerKind = 'node:http' | 'http.server' | 'uvicorn';
 
-const pythonWithUvicorn = await findPythonWith('uvicorn').catch((error) => {
-  if (process.env.TEST_TOOLS_REQUIRED) throw error;
-  return undefined;
-});
+const hasUvicorn = !isMissing(modulePaths('uvicorn'), howToInstallPackages);
 
 /** One kind of server for each language. */
 export const plainServers: readonly ServerKind[] = ['node:http', 'http.server'];
 
-export const allServers: readonly ServerKind[] = pythonWithUvicorn ? [...plainServers, 'uvicorn'] : plainServers;
+export const allServers: readonly ServerKind[] = hasUvicorn ? [...plainServers, 'uvicorn'] : plainServers;
 
 export interface ServiceSettings extends Pick<RegistrationBody, 'name' | 'metadata' | 'ttl'> {
   readonly kind: ServerKind;
@@ -38,7 +35,7 @@ export function describeLaunch({ contender: { root }, registry }: Trial, setting
   const { command, env } =
     settings.kind === 'node:http'
       ? withNode(root, settings.workers ? 'workers.mjs' : 'service.mjs')
-      : withPython(root, 'service.py', pythonWithUvicorn ?? process.env.PYTHON ?? 'python3');
+      : withPython(root, 'service.py');
   const SERVICE = JSON.stringify({ host: '127.0.0.1', port: 0, ...settings });
   return { command, env: { ...env, MANIFEST_URL: registry, SERVICE } };
 }

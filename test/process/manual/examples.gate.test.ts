@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { npmEnvironment } from '../../harness/npm-environment.ts';
-import { findPythonWith, projectDirectory } from '../../harness/python.ts';
+import { hasModules, howToInstallPackages, projectDirectory, python } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { linkPackages } from '../packages/linked-packages.ts';
 
@@ -80,10 +80,11 @@ async function greetsOverRest({ REST }: Readonly<Record<string, string>>): Promi
 }
 
 test.each([
-  ['fastapi_service.py', 'fastapi, uvicorn'],
-  ['flask_service.py', 'flask'],
+  ['fastapi_service.py', ['fastapi', 'uvicorn']],
+  ['flask_service.py', ['flask']],
 ])('%s', async (file, modules) => {
-  await runExample(await findPythonWith(modules), file, 'greeter', greetsOverRest);
+  expect(hasModules(...modules), howToInstallPackages).toBe(true);
+  await runExample(python, file, 'greeter', greetsOverRest);
 });
 
 test('fastapi_service.py in a TestClient, which starts it outside the main thread', async (context) => {
@@ -93,7 +94,7 @@ from fastapi_service import app
 with TestClient(app) as client:
     print(client.get("/greet/Ada").json()["greeting"])
 `;
-  const python = await findPythonWith('fastapi, uvicorn, httpx').catch((error: Error) => context.skip(error.message));
+  context.skip(!hasModules('fastapi', 'uvicorn', 'httpx'), howToInstallPackages);
   const env = {
     ...process.env,
     MANIFEST_URL: registry.url(0),

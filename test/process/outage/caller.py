@@ -5,7 +5,7 @@ It prints their outcomes as JSON.
 
 import json
 import sys
-from functools import lru_cache
+from functools import cache
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
@@ -14,7 +14,7 @@ from chora_manifest_client import CachedRegistry, ManifestClient
 registry = CachedRegistry(ManifestClient())
 
 
-@lru_cache(maxsize=None)
+@cache
 def connection_to(url: str) -> HTTPConnection:
     return HTTPConnection(urlsplit(url).netloc, timeout=30)
 

@@ -2,12 +2,12 @@
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster, freePorts } from '../../harness/cluster.ts';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
-import { projectDirectory } from '../../harness/python.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages, projectDirectory } from '../../harness/python.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
@@ -23,7 +23,7 @@ const addresses = { staging: '127.0.0.2', [preview]: '127.0.0.3' };
 
 /** Starts a service, and gives its instance a gRPC server too. `orders` is written in Python, and the others in JavaScript. */
 async function startLink(MANIFEST_URL: string, name: string, environment: keyof typeof addresses) {
-  const PYTHONPATH = [httpLibraries, join(projectDirectory, 'clients/python/src')].join(delimiter);
+  const PYTHONPATH = join(projectDirectory, 'clients/python/src');
   const options = { cwd: import.meta.dirname, env: { MANIFEST_URL, MANIFEST_ENVIRONMENT: environment, PYTHONPATH } };
   const [program, file] =
     name === 'orders' ? [process.env.PYTHON ?? 'python3', 'link.py'] : [process.execPath, 'link.mjs'];
@@ -44,7 +44,7 @@ async function startLink(MANIFEST_URL: string, name: string, environment: keyof 
 /** A caller that chose among both environments would very probably show that in this many calls. */
 const tenTimes = async (ask: () => Promise<string>) => [...new Set(await Promise.all(Array.from({ length: 10 }, ask)))];
 
-test.skipIf(isMissing([httpLibraries, toolPath('dig')], `Install dig. ${howToInstall}`))(
+test.skipIf(isMissing([...httpLibraries, toolPath('dig')], `Install dig. ${howToInstallPackages}`))(
   'a preview reaches its own services and otherwise those of staging, and staging never reaches the preview',
   async () => {
     const [dnsPort] = await freePorts(1);

@@ -4,14 +4,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts, startCluster } from '../../harness/cluster.ts';
-import { projectDirectory } from '../../harness/python.ts';
+import { modulePaths, projectDirectory, python } from '../../harness/python.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { isMissing, startProgram, temporaryDirectory, timeoutMs } from './program.ts';
 
-const python = '/usr/bin/python3';
-const uwsgi = '/usr/bin/uwsgi_python3';
+const uwsgi = toolPath('uwsgi');
 const isSkipped = isMissing(
-  [uwsgi, '/usr/bin/gunicorn', '/usr/lib/python3/dist-packages/gevent'],
-  'Run "apt-get install gunicorn python3-gevent uwsgi-plugin-python3".',
+  [uwsgi, ...modulePaths('gunicorn', 'gevent')],
+  'Run "pip install -r test/process/programs/python-servers/requirements.txt" in an active virtual environment.',
 );
 const patience = { timeout: 30_000 };
 const workers = 3;

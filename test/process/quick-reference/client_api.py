@@ -1,7 +1,5 @@
 """The reference of the client's API, and the multi-interface pattern."""
 
-from __future__ import annotations
-
 from document import block
 from orchestrator import Orchestrator
 from programs import program

@@ -1,7 +1,5 @@
 """The complete example at the end of the document, as a process at a terminal, ended by Ctrl+C or SIGTERM."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re
@@ -11,8 +9,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
-from typing import Callable, List
 
 from document import block
 from paths import CLIENT
@@ -46,14 +44,14 @@ def ended_by_sigterm(registry: Registry) -> None:
         terminal.process.send_signal(signal.SIGTERM)
         assert terminal.wait() == 0
 
-        def by_sigterm(documented: List[str]) -> List[str]:
+        def by_sigterm(documented: list[str]) -> list[str]:
             """Without the echo of the key, and with the other signal's number."""
             return [line.replace("signal 2", "signal 15") for line in documented if line != "^C"]
 
         _expect_documented(terminal.text, registry, instance_id, by_sigterm)
 
 
-def _see_it_run(registry: Registry, terminal: "_Terminal") -> str:
+def _see_it_run(registry: Registry, terminal: _Terminal) -> str:
     found = wait_for(lambda: _INSTANCE.search(terminal.read()), "the registration")
     instance_id = found.group(1)
     record = registry.find("example-service", instance_id)
@@ -68,7 +66,7 @@ def _see_it_run(registry: Registry, terminal: "_Terminal") -> str:
 
 
 def _expect_documented(
-    text: str, registry: Registry, instance_id: str, adapt: Callable[[List[str]], List[str]]
+    text: str, registry: Registry, instance_id: str, adapt: Callable[[list[str]], list[str]]
 ) -> None:
     documented = block(_HEADING, language="").text
     # The heartbeats come from a thread of their own: how many there are is fixed, where they stand is not, and `print`
@@ -78,7 +76,7 @@ def _expect_documented(
     assert registry.find("example-service", instance_id) is None, "still listed"
 
 
-def _comparable(text: str) -> List[str]:
+def _comparable(text: str) -> list[str]:
     """The lines without the heartbeats, and without what differs from run to run."""
     text = text.replace(_HEARTBEAT, "")
     for pattern, stand_in in _VARIABLE_PARTS:
@@ -129,7 +127,7 @@ class _Terminal:
         self.read()
         return self.process.returncode
 
-    def __enter__(self) -> "_Terminal":
+    def __enter__(self) -> _Terminal:
         return self
 
     def __exit__(self, *_: object) -> None:

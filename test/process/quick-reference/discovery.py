@@ -1,7 +1,5 @@
 """Dependencies, discovery patterns 1 to 4, and the health check before a call."""
 
-from __future__ import annotations
-
 from document import block
 from orchestrator import Orchestrator
 from programs import program

@@ -1,12 +1,9 @@
 """Takes programs out of the quick reference, where they are: nothing here is a copy of its text."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import dataclass
 from pathlib import Path
-from typing import List
 
 PATH = Path(os.environ["QUICK_REFERENCE"])
 
@@ -29,9 +26,9 @@ class Block:
         return f"{self.heading} [{self.position}]"
 
 
-def read_blocks() -> List[Block]:
+def read_blocks() -> list[Block]:
     """Every fenced block. ``position`` counts those of one language under one heading."""
-    blocks: List[Block] = []
+    blocks: list[Block] = []
     heading, language, begin = "", None, 0
     lines = PATH.read_text(encoding="utf-8").split("\n")
     for number, line in enumerate(lines, start=1):

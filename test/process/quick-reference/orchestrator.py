@@ -1,11 +1,9 @@
 """A real server for the service `orchestrator`, which many of the programs find and call."""
 
-from __future__ import annotations
-
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Dict, List
+from typing import Any
 
 from registry import Registry
 
@@ -14,7 +12,7 @@ class Orchestrator:
     """Answers ``POST /deploy`` and ``GET /deployments``, and is listed in the registry while it runs."""
 
     def __init__(self, registry: Registry, instance_id: str = "orchestrator-1", **more: Any) -> None:
-        self.deployments: List[Dict[str, Any]] = []
+        self.deployments: list[dict[str, Any]] = []
         self.instance_id = instance_id
         self._registry = registry
         deployments = self.deployments
@@ -53,7 +51,7 @@ class Orchestrator:
         """Has the registry name another address, as after a restart elsewhere."""
         self._registry.register("orchestrator", self.instance_id, interfaces={"REST": url})
 
-    def __enter__(self) -> "Orchestrator":
+    def __enter__(self) -> Orchestrator:
         return self
 
     def __exit__(self, *_: Any) -> None:

@@ -1,7 +1,5 @@
 """Common patterns: service factory, heartbeat manager, dependency resolver, service proxy."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from types import ModuleType
@@ -46,7 +44,7 @@ def heartbeat_manager(registry: Registry) -> None:
         assert registry.find(name, instance_id) is None
 
 
-async def _manage(manager: "object", registry: Registry, instance_id: str) -> None:
+async def _manage(manager: object, registry: Registry, instance_id: str) -> None:
     def last_heartbeat() -> str:
         record = registry.find("my-service", instance_id)
         assert record, "not listed any more"

@@ -1,7 +1,5 @@
 """What the pitfalls recommend. The halves marked as bad show what not to do, and are not run."""
 
-from __future__ import annotations
-
 import io
 import logging
 import signal
@@ -9,7 +7,8 @@ import subprocess
 import sys
 import threading
 import time
-from typing import Any, Callable, Dict
+from collections.abc import Callable
+from typing import Any
 
 import paths  # noqa: F401, I001 (before all that import the client)
 from document import block, good_half
@@ -115,7 +114,7 @@ class _App:
     """Stands for the web framework whose decorator pitfall 5 uses."""
 
     def __init__(self) -> None:
-        self.routes: Dict[str, Callable[[Any], Any]] = {}
+        self.routes: dict[str, Callable[[Any], Any]] = {}
 
     def post(self, path: str) -> Callable[[Callable[[Any], Any]], Callable[[Any], Any]]:
         def enter(handler: Callable[[Any], Any]) -> Callable[[Any], Any]:
@@ -164,7 +163,7 @@ class _Log:
     def text(self) -> str:
         return self._stream.getvalue()
 
-    def __enter__(self) -> "_Log":
+    def __enter__(self) -> _Log:
         logging.getLogger().addHandler(self._handler)
         logging.getLogger().setLevel(logging.INFO)
         return self

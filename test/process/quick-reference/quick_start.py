@@ -1,7 +1,5 @@
 """Quick start, steps 2 to 5, in one process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

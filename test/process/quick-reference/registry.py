@@ -1,14 +1,11 @@
 """Looks at the cluster from outside, over plain HTTP: what a program did must show on another node than its own."""
 
-from __future__ import annotations
-
 import json
 import time
 import urllib.error
 import urllib.request
-from typing import Any, Callable, Dict, List, Optional, Sequence, Tuple, TypeVar
-
-_T = TypeVar("_T")
+from collections.abc import Callable, Sequence
+from typing import Any
 
 # The registry is on this machine: never through a proxy.
 _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -23,20 +20,20 @@ class Registry:
         self.urls = list(urls)
         self._turn = 0
 
-    def instances(self, **filters: str) -> List[Dict[str, Any]]:
+    def instances(self, **filters: str) -> list[dict[str, Any]]:
         """What any other node than the first lists."""
         query = "&".join(["limit=1000", *(f"{key}={value}" for key, value in filters.items())])
         status, body = self._call("GET", f"/v1/services?{query}")
         assert status == 200, (status, body)
         return list(body)
 
-    def instances_of(self, name: str) -> List[Dict[str, Any]]:
+    def instances_of(self, name: str) -> list[dict[str, Any]]:
         return [record for record in self.instances(name=name) if record["name"] == name]
 
-    def find(self, name: str, instance_id: str) -> Optional[Dict[str, Any]]:
+    def find(self, name: str, instance_id: str) -> dict[str, Any] | None:
         return next((record for record in self.instances_of(name) if record["id"] == instance_id), None)
 
-    def register(self, name: str, instance_id: str = "", **more: Any) -> Dict[str, Any]:
+    def register(self, name: str, instance_id: str = "", **more: Any) -> dict[str, Any]:
         body = {"name": name, "id": instance_id or f"{name}-1", "version": "1.0.0", "interfaces": {"CLI": name}, **more}
         status, answer = self._call("POST", "/v1/services", body)
         assert status in (200, 201), (status, answer)
@@ -52,7 +49,7 @@ class Registry:
             if record["name"] != "manifest":
                 self.deregister(record["name"], record["id"])
 
-    def _call(self, method: str, path: str, body: Any = None) -> Tuple[int, Any]:
+    def _call(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         self._turn += 1
         url = self.urls[1 + self._turn % (len(self.urls) - 1)]
         data = None if body is None else json.dumps(body).encode()
@@ -66,7 +63,7 @@ class Registry:
             return error.code, error.read().decode()
 
 
-def wait_for(look: Callable[[], Optional[_T]], what: str, seconds: float = 20.0) -> _T:
+def wait_for[T](look: Callable[[], T | None], what: str, seconds: float = 20.0) -> T:
     """Looks again and again until there is something."""
     deadline = time.monotonic() + seconds
     while True:

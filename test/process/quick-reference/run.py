@@ -9,12 +9,9 @@ the program ended.
 The programs themselves use http://localhost:8500, as the document says; the URLs are for looking at what they did.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys
-from typing import List
 
 import paths  # noqa: F401, I001 (before all that import the client)
 import client_api  # noqa: F401
@@ -30,7 +27,7 @@ from registry import Registry
 LIMIT_SECONDS = 240
 
 
-def main(arguments: List[str]) -> int:
+def main(arguments: list[str]) -> int:
     if arguments == ["list"]:
         print("\n".join(all_programs()))
         for block in blocks_without_program():
@@ -48,7 +45,7 @@ def main(arguments: List[str]) -> int:
     return 0
 
 
-def run(name: str, urls: List[str]) -> None:
+def run(name: str, urls: list[str]) -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.alarm(LIMIT_SECONDS)
     registry = Registry(urls)

@@ -1,7 +1,5 @@
 """Runs blocks of the document, one after the other, in one namespace, exactly as they are printed."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import builtins
@@ -10,9 +8,10 @@ import dis
 import inspect
 import io
 import sys
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from types import CodeType
-from typing import Any, Dict, Iterator, Mapping, Optional, Set
+from typing import Any
 
 from document import PATH, Block
 
@@ -33,16 +32,16 @@ class Session:
     """
 
     def __init__(
-        self, given: Mapping[str, Given], *blocks: Block, left_out: Optional[Mapping[str, Any]] = None
+        self, given: Mapping[str, Given], *blocks: Block, left_out: Mapping[str, Any] | None = None
     ) -> None:
         self._blocks = blocks
         self._left_out = dict(left_out or {})
         self._codes = [self._compile(block) for block in blocks]
         self._check_names(set(given))
-        self.names: Dict[str, Any] = {"__name__": "__main__", **{name: each.value for name, each in given.items()}}
+        self.names: dict[str, Any] = {"__name__": "__main__", **{name: each.value for name, each in given.items()}}
         self.printed = ""
 
-    def run(self) -> "Session":
+    def run(self) -> Session:
         """Runs all blocks; those that await get an event loop."""
         with self._capture():
             for code in self._codes:
@@ -52,7 +51,7 @@ class Session:
                     exec(code, self.names)
         return self
 
-    async def run_async(self) -> "Session":
+    async def run_async(self) -> Session:
         """Runs all blocks inside the event loop of the caller."""
         with self._capture():
             for code in self._codes:
@@ -71,9 +70,9 @@ class Session:
         code: CodeType = compile(tree, str(PATH), "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
         return code
 
-    def _check_names(self, given: Set[str]) -> None:
-        lacking: Set[str] = set()
-        made: Set[str] = set()
+    def _check_names(self, given: set[str]) -> None:
+        lacking: set[str] = set()
+        made: set[str] = set()
         for code in self._codes:
             loads, stores = _names_of(code)
             made |= stores
@@ -143,10 +142,10 @@ class Name:
     name: str
 
 
-def _names_of(code: CodeType) -> "tuple[Set[str], Set[str]]":
+def _names_of(code: CodeType) -> tuple[set[str], set[str]]:
     """Global names that the code and all code inside it use, and those that it makes."""
-    loads: Set[str] = set()
-    stores: Set[str] = set()
+    loads: set[str] = set()
+    stores: set[str] = set()
     for instruction in dis.get_instructions(code):
         if instruction.opname in ("LOAD_NAME", "LOAD_GLOBAL"):
             loads.add(str(instruction.argval))

@@ -1,20 +1,18 @@
 """What the document's shorter programs presume, each with the reason why it has to be given."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import time
 from functools import lru_cache
 from threading import Thread
-from typing import Any, Dict
+from typing import Any
 
 import requests
 
 from chora_manifest_client import ManifestClient, ServiceNotFoundError
 from session import Given
 
-_IMPORTS: Dict[str, Any] = {
+_IMPORTS: dict[str, Any] = {
     "ManifestClient": ManifestClient,
     "ServiceNotFoundError": ServiceNotFoundError,
     "Thread": Thread,
@@ -26,12 +24,12 @@ _IMPORTS: Dict[str, Any] = {
 }
 
 
-def imports(*names: str) -> Dict[str, Given]:
+def imports(*names: str) -> dict[str, Given]:
     """Modules and names that a program uses and an earlier part of the document imports."""
     return {name: Given(_IMPORTS[name], "imported elsewhere in the document") for name in names}
 
 
-def values(reason: str = "made by an earlier part of the document", **names: Any) -> Dict[str, Given]:
+def values(reason: str = "made by an earlier part of the document", **names: Any) -> dict[str, Given]:
     """Variables that a program uses and an earlier part of the document, or its reader, makes."""
     return {name: Given(value, reason) for name, value in names.items()}
 

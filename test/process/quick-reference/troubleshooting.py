@@ -1,7 +1,5 @@
 """The debug steps."""
 
-from __future__ import annotations
-
 import ast
 import time
 

@@ -1,9 +1,9 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { onTestFinished } from 'vitest';
-import { httpLibraries } from '../../harness/http-libraries.ts';
+import { python } from '../../harness/python.ts';
 import { noInstallation } from '../no-installation.ts';
 import type { Side } from './side.ts';
 
@@ -17,7 +17,7 @@ export type Language = 'TypeScript' | 'Python';
 /**
  * Starts a program of this folder with the client, the entrance and the token of a side. It is killed when the test ends.
  * @param name the name of its file, without the extension of the language
- * @param variables further variables, of which `PYTHON` chooses the interpreter
+ * @param variables further variables
  */
 export function startClientProgram(
   language: Language,
@@ -25,7 +25,7 @@ export function startClientProgram(
   { root, entrance, token, caFile }: Side,
   variables: Readonly<Record<string, string>> = {},
 ): ChildProcessWithoutNullStreams {
-  const PYTHONPATH = [httpLibraries, join(root, 'clients/python/src')].join(delimiter);
+  const PYTHONPATH = join(root, 'clients/python/src');
   const env = {
     ...noInstallation,
     PATH: process.env.PATH,
@@ -35,7 +35,6 @@ export function startClientProgram(
     MANIFEST_CA_FILE: caFile,
     ...variables,
   };
-  const python = variables.PYTHON ?? process.env.PYTHON ?? 'python3';
   const [program, ...parameters] =
     language === 'Python' ? [python, `${name}.py`] : [process.execPath, `${name}.mjs`, root];
   const child = spawn(program, parameters, { cwd: import.meta.dirname, env });

@@ -1,7 +1,8 @@
 /** If all instances and callers have the same environment, or none has any, the boundary between environments changes nothing. */
 
 import { describe, expect, test } from 'vitest';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { isMissing } from '../programs/program.ts';
@@ -17,7 +18,7 @@ import { InstanceTraffic } from './traffic/instances.ts';
 import { reads, requestFor } from './traffic/lookups.ts';
 import { type Situation, situationsOf } from './traffic/situations.ts';
 
-const lacksPython = isMissing([httpLibraries], howToInstall);
+const lacksPython = isMissing(httpLibraries, howToInstallPackages);
 
 /** With the empty text, nothing has an environment. */
 const environments = isLongRun ? ['', 'production', 'staging', 'development'] : ['', 'staging'];

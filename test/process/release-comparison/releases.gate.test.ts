@@ -6,7 +6,8 @@
  */
 
 import { describe, expect, test } from 'vitest';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { History, type Life } from '../../visibility/history.ts';
@@ -41,7 +42,7 @@ import { situationsOf } from './traffic/situations.ts';
 import { tokenTraffic } from './traffic/tokens.ts';
 import { blockingReads, checksAndExpiry, openWatches } from './traffic/waiting.ts';
 
-const lacksPython = isMissing([httpLibraries], howToInstall);
+const lacksPython = isMissing(httpLibraries, howToInstallPackages);
 
 const libraries = ['httpx', 'requests', 'aiohttp'];
 

@@ -1,11 +1,12 @@
 /** Compares the releases as `releases.gate.test.ts` does, but with members that require TLS and a token. */
 
 import { describe, expect, test } from 'vitest';
-import { findPythonWith } from '../../harness/python.ts';
+import { howToInstallPackages, modulePaths } from '../../harness/python.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { History, type Life } from '../../visibility/history.ts';
 import type { Route } from '../../visibility/routes.ts';
+import { isMissing } from '../programs/program.ts';
 import { Comparison, findUnseen } from './comparison.ts';
 import { startAgent, startGateway } from './fronts.ts';
 import { listedDifferences } from './listed-differences.ts';
@@ -22,10 +23,7 @@ import { mistakes } from './traffic/mistakes.ts';
 import { lifeOf, type ServedProgram } from './traffic/served.ts';
 import { blockingReads, openWatches } from './traffic/waiting.ts';
 
-const pythonWithUvicorn = await findPythonWith('uvicorn').catch((error) => {
-  if (process.env.TEST_TOOLS_REQUIRED) throw error;
-  return undefined;
-});
+const hasUvicorn = !isMissing(modulePaths('uvicorn'), howToInstallPackages);
 
 /** The long run sends this many times the gate's traffic. */
 const scale = isLongRun ? 3 : 1;
@@ -69,7 +67,7 @@ const some = (...statuses: number[]): unknown => expect.arrayContaining(statuses
 const checkedTokens = { admin: some(200), reader: some(200, 403), writer: some(200, 403), stranger: some(401) };
 
 function servedPrograms(random: SimulatedRandom): ServedProgram[] {
-  const servers = ['node:http', 'http.server', ...(pythonWithUvicorn ? ['uvicorn'] : [])];
+  const servers = ['node:http', 'http.server', ...(hasUvicorn ? ['uvicorn'] : [])];
   const places = [
     { HOST: '127.0.0.1' },
     { HOST: '0.0.0.0' },
@@ -79,7 +77,6 @@ function servedPrograms(random: SimulatedRandom): ServedProgram[] {
     language: SERVER === 'node:http' ? 'TypeScript' : 'Python',
     variables: {
       SERVER,
-      ...(SERVER === 'uvicorn' && pythonWithUvicorn && { PYTHON: pythonWithUvicorn }),
       ...random.pick(places),
       MANIFEST_ENVIRONMENT: random.pick(['staging', 'production']),
       ...(random.chance(0.5) && { MANIFEST_ZONE: 'a' }),

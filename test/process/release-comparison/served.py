@@ -2,7 +2,7 @@
 
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Dict
+from typing import Any
 
 from chora_manifest_client import ManifestClient
 
@@ -17,7 +17,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-async def application(scope: Dict[str, Any], receive: Any, send: Any) -> None:
+async def application(scope: dict[str, Any], receive: Any, send: Any) -> None:
     print(scope["method"], scope["path"], flush=True)
     parts = [await receive()]
     while parts[-1].get("more_body"):

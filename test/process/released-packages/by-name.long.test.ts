@@ -3,12 +3,12 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
-import { projectDirectory } from '../../harness/python.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages, projectDirectory } from '../../harness/python.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { registration } from '../../harness/rest.ts';
@@ -28,7 +28,7 @@ const failures: Readonly<Record<string, RequestListener>> = {
 };
 
 function startPeer(name: string, root: string, MANIFEST_URL: string) {
-  const PYTHONPATH = [httpLibraries, join(root, 'clients/python/src')].join(delimiter);
+  const PYTHONPATH = join(root, 'clients/python/src');
   const options = { cwd: import.meta.dirname, env: { MANIFEST_URL, MANIFEST_ENVIRONMENT: 'production', PYTHONPATH } };
   return name.endsWith('python')
     ? startProgram(process.env.PYTHON ?? 'python3', ['peer.py', name], options)
@@ -50,7 +50,7 @@ function connect(url: string): ManifestClient {
 }
 
 const entries = { 'an old member': ['old', 'new'], 'a new member': ['new', 'old'], 'an old gateway': ['new'] };
-const testEachEntry = test.skipIf(isMissing([httpLibraries], howToInstall)).each(Object.entries(entries));
+const testEachEntry = test.skipIf(isMissing(httpLibraries, howToInstallPackages)).each(Object.entries(entries));
 
 testEachEntry('services at %s call each other, and all members get their reports', async (entry, members) => {
   const old = await buildPackage(latestRelease);

@@ -7,7 +7,8 @@ import { expect, test } from 'vitest';
 import type { DoctorCheck } from '../../../src/cli/cluster/checks.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { latestRelease, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { registration } from '../../harness/rest.ts';
 import { cannotRun } from '../host-agent/site.ts';
@@ -160,7 +161,7 @@ function crossings(journal: readonly Entry[], boundFromMs: Readonly<Record<strin
   });
 }
 
-const testEach = test.skipIf(cannotRun() || isMissing([httpLibraries], howToInstall)).for(['open', 'secured']);
+const testEach = test.skipIf(cannotRun() || isMissing(httpLibraries, howToInstallPackages)).for(['open', 'secured']);
 
 testEach('a whole %s installation is upgraded under load', { timeout: 900_000 }, async (mode) => {
   const site = await Installation.open(mode === 'secured', await buildPackage(latestRelease));

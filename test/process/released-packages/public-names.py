@@ -2,8 +2,9 @@
 
 import importlib
 import inspect
+from collections.abc import Iterator
 from importlib.util import find_spec
-from typing import Any, Iterator
+from typing import Any
 
 
 def parameters(path: str, function: Any) -> Iterator[str]:

@@ -1,10 +1,9 @@
 /** Each function lists one kind of the public names of a build. A line that a later build lacks is a break. */
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { Cluster } from '../../harness/cluster.ts';
-import { httpLibraries } from '../../harness/http-libraries.ts';
 import { runPython } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
 import { importFrom, programOf } from './packages.ts';
@@ -50,7 +49,7 @@ async function packageExports(root: string): Promise<string[]> {
 }
 
 async function pythonNames(root: string): Promise<string[]> {
-  const env = { PYTHONPATH: [join(root, 'clients/python/src'), httpLibraries].join(delimiter) };
+  const env = { PYTHONPATH: join(root, 'clients/python/src') };
   return (await runPython([join(import.meta.dirname, 'public-names.py')], env)).trim().split('\n');
 }
 

@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
 import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
-import { howToInstall, httpLibraries } from '../../harness/http-libraries.ts';
+import { httpLibraries } from '../../harness/http-libraries.ts';
+import { howToInstallPackages } from '../../harness/python.ts';
 import { canMakeHosts, type Daemon, Network } from '../host-agent/network.ts';
 import { manifest } from '../host-agent/registries.ts';
 import { keepLooking, until } from '../host-agent/site.ts';
 import { isMissing } from '../programs/program.ts';
 import { Stage } from './stage.ts';
 
-const skip = isMissing([canMakeHosts ? httpLibraries : ''], `Run the test as root. ${howToInstall}`);
+const skip = isMissing(canMakeHosts ? httpLibraries : [''], `Run the test as root. ${howToInstallPackages}`);
 
 const ports = { healthy: 9000, hung: 9001, sick: 9002, closed: 9003, rolling: 9010 };
 

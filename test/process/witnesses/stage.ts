@@ -1,7 +1,6 @@
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import type { Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import { fastProgram } from '../../harness/cluster.ts';
-import { httpLibraries } from '../../harness/http-libraries.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import type { Daemon, Host } from '../host-agent/network.ts';
@@ -22,7 +21,7 @@ export class Stage {
     this.#apps = apps;
     this.#env = {
       MANIFEST_URL: members.map(urlOf).join(),
-      PYTHONPATH: [httpLibraries, join(projectDirectory, 'clients/python/src')].join(delimiter),
+      PYTHONPATH: join(projectDirectory, 'clients/python/src'),
     };
   }
 

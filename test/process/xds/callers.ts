@@ -1,7 +1,8 @@
-import { execFile, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { hasModules, python } from '../../harness/python.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { identifyPath } from './backend.ts';
 
@@ -26,14 +27,12 @@ export interface StockClient {
 }
 
 const isRequired = process.env.CI === 'true';
-const hasGrpcio = (program: string) => spawnSync(program, ['-c', 'import grpc']).status === 0;
-const python = ['/usr/bin/python3', 'python3'].find(hasGrpcio);
 const grpcurlPath = toolPath('grpcurl');
 
 export const grpcio: StockClient = {
   title: "Python's grpcio",
-  isAvailable: python !== undefined || isRequired,
-  start: (bootstrapFile) => startProgram(python ?? 'python3', 'caller.py', bootstrapFile),
+  isAvailable: isRequired || hasModules('grpc'),
+  start: (bootstrapFile) => startProgram(python, 'caller.py', bootstrapFile),
 };
 
 export const grpcJs: StockClient = {

@@ -5,10 +5,7 @@
 >>> await http.get("http://billing/invoices/7")
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import Optional
 
 import aiohttp
 from yarl import URL
@@ -52,7 +49,7 @@ class ServiceMiddleware:
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: Optional[str] = None,
+        zone: str | None = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
     ) -> None:
@@ -156,6 +153,6 @@ def _set_location(response: aiohttp.ClientResponse, location: str) -> None:
     """
     known, cache = response.headers, getattr(response, "_cache", None)
     if getattr(response, "_headers", None) is known and isinstance(cache, dict) and cache.get("headers") is known:
-        headers = known.copy()
+        headers = response.headers.copy()
         headers["Location"] = location
-        response._headers = cache["headers"] = type(known)(headers)
+        response._headers = cache["headers"] = type(response.headers)(headers)

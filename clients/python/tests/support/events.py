@@ -1,14 +1,12 @@
 """Events as the registry sends them."""
 
-from __future__ import annotations
-
 import json
-from typing import Any, Dict, Optional
+from typing import Any
 
 from .records import record
 
 
-def event_text(event: str, data: Dict[str, Any], id: Optional[int] = None) -> str:
+def event_text(event: str, data: dict[str, Any], id: int | None = None) -> str:
     head = "" if id is None else f"id: {id}\n"
     return f"{head}event: {event}\ndata: {json.dumps(data)}\n\n"
 

@@ -1,8 +1,6 @@
 """Time that passes only when somebody sleeps."""
 
-from __future__ import annotations
-
-from typing import Callable, List
+from collections.abc import Callable
 
 from chora_manifest_client.environment import Environment
 
@@ -12,8 +10,8 @@ class FakeClock:
 
     def __init__(self, chance: float = 1.0) -> None:
         self.now = 1_000.0
-        self.sleeps: List[float] = []
-        self.background: List[Callable[[], None]] = []
+        self.sleeps: list[float] = []
+        self.background: list[Callable[[], None]] = []
         self.environment = Environment(
             monotonic=lambda: self.now, sleep=self._sleep, random=lambda: chance, in_background=self.background.append
         )

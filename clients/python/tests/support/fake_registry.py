@@ -1,9 +1,8 @@
 """The registry of ``chora_manifest_client.testing``, which also fails as a test tells it, and records all requests."""
 
-from __future__ import annotations
-
 import time
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from collections.abc import Callable
+from typing import Any
 
 from chora_manifest_client.testing.rest import RestApi
 from chora_manifest_client.testing.state import State
@@ -16,15 +15,15 @@ class FakeRegistry:
     def __init__(self, heartbeat_interval: float = 0.02) -> None:
         self.state = State({"heartbeat_interval": heartbeat_interval})
         self.api = RestApi(self.state)
-        self.log: List[Tuple[str, str]] = []
-        self.bodies: List[Any] = []
+        self.log: list[tuple[str, str]] = []
+        self.bodies: list[Any] = []
         #: Called first for each request. If it returns a behaviour, that is the response.
-        self.instead: Optional[Callable[[Received], Optional[Behaviour]]] = None
+        self.instead: Callable[[Received], Behaviour | None] | None = None
         self.server = ScriptedServer(self._respond)
         self.url = self.api.url = self.server.url
 
     @property
-    def listed(self) -> Dict[Tuple[str, str], Dict[str, Any]]:
+    def listed(self) -> dict[tuple[str, str], dict[str, Any]]:
         return self.state.instances
 
     @property
@@ -54,12 +53,12 @@ class FakeRegistry:
         self.state.end_streams()
 
     @property
-    def requests(self) -> List[str]:
+    def requests(self) -> list[str]:
         """Paths of all requests but watches."""
         return [path for _, path in self.log if not path.startswith("/v1/watch")]
 
     @property
-    def watches(self) -> List[str]:
+    def watches(self) -> list[str]:
         """Paths of all watches that were requested."""
         return [path for _, path in self.log if path.startswith("/v1/watch")]
 

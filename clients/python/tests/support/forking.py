@@ -1,11 +1,9 @@
 """Running something in a forked child."""
 
-from __future__ import annotations
-
 import os
 import time
 import warnings
-from typing import Callable
+from collections.abc import Callable
 
 
 def in_forked_child(run: Callable[[], None]) -> int:

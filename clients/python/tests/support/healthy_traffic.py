@@ -1,11 +1,10 @@
 """Simulates the traffic to a healthy service. ``test/client-cases/healthy-traffic.ts`` explains the fields of a case."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import math
-from typing import Any, Callable, List, NamedTuple, Tuple
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from chora_manifest_client.by_name.balancer import Balancer, Settings
 from chora_manifest_client.by_name.call import Call
@@ -29,10 +28,10 @@ def _random_from(seed: int) -> Callable[[], float]:
     return lambda: next(later) / 2_147_483_647
 
 
-def _requests_of(case: Any) -> List[_Request]:
+def _requests_of(case: Any) -> list[_Request]:
     random, rate, urls = _random_from(case["seed"]), case["rate"], case["urls"]
     gap_ms = _MEAN_WORK_MS / (case["instances"] * case["capacity"] * case["load"])
-    requests: List[_Request] = []
+    requests: list[_Request] = []
     good, at_ms = 0, 0.0
     while good < _GOOD_REQUESTS:
         number = len(requests)
@@ -54,7 +53,7 @@ class Simulation:
         self._open = [0] * case["instances"]
         self._turns, self._serials = itertools.cycle(range(case["instances"])), itertools.count()
         #: The responses that are on their way.
-        self._due: List[Tuple[float, int, Any, _Request, int, Any]] = []
+        self._due: list[tuple[float, int, Any, _Request, int, Any]] = []
         self._failed = 0
         self._balancer = Balancer("api", Settings("REST", None, lambda: self._now_ms / 1_000, _random_from(case["seed"] + 1)))
         usual = {"name": "api", "status": "up", "lease_id": 1}

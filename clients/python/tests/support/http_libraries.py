@@ -1,14 +1,13 @@
 """Gives all HTTP libraries one signature, for tests and benchmarks of calls by name."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import importlib
 import ssl
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import Executor
 from contextlib import asynccontextmanager
-from typing import Any, AsyncIterator, Awaitable, Callable, Dict, Iterator, Optional
+from typing import Any
 
 #: Takes a method, a URL, a body and headers. It reads the response and returns its status. A list is sent as a stream,
 #: which raises an error that is in the list.
@@ -24,11 +23,11 @@ async def sender(
     library: str,
     registry: Any,
     timeout: float = 30,
-    threads: Optional[Executor] = None,
+    threads: Executor | None = None,
     trust_env: bool = False,
-    ca_file: Optional[str] = None,
-    server_name: Optional[str] = None,
-    proxy: Optional[str] = None,
+    ca_file: str | None = None,
+    server_name: str | None = None,
+    proxy: str | None = None,
     filters: Any = None,
 ) -> AsyncIterator[Send]:
     """Without a registry, the calls are direct. Without threads, a synchronous library blocks the event loop."""
@@ -52,7 +51,7 @@ async def sender(
             request = functools.partial(http.request, timeout=timeout, verify=ca_file or True, proxies=proxies)
             yield functools.partial(_blocking, request, "data", threads)
         return
-    options: Dict[str, Any] = {"timeout": timeout, "follow_redirects": True, "trust_env": trust_env}
+    options: dict[str, Any] = {"timeout": timeout, "follow_redirects": True, "trust_env": trust_env}
     extensions = {"sni_hostname": server_name} if server_name else None
     if library.endswith("-async"):
         inner = module.AsyncHTTPTransport(verify=context, proxy=proxy)
@@ -66,8 +65,8 @@ async def sender(
             yield functools.partial(_blocking, functools.partial(http.request, extensions=extensions), "content", threads)
 
 
-@functools.lru_cache(maxsize=None)
-def _tls_context(ca_file: Optional[str]) -> ssl.SSLContext:
+@functools.cache
+def _tls_context(ca_file: str | None) -> ssl.SSLContext:
     """Loading the system's certificates would be the largest cost of a test."""
     return ssl.create_default_context(cafile=ca_file)
 

@@ -2,11 +2,9 @@
 
 import os
 import unittest
-from typing import Dict, Type
-
-from support.http_libraries import adapter_of
 
 from chora_manifest_client.testing import TestRegistry
+from support.http_libraries import adapter_of
 
 _OTHER_LIBRARIES = {
     "AsyncHttpx": "httpx-async",
@@ -34,7 +32,7 @@ class LibraryCase(unittest.TestCase):
         self.client = self.registry.client()
 
 
-def with_other_libraries(case: Type[LibraryCase]) -> Dict[str, type]:
+def with_other_libraries(case: type[LibraryCase]) -> dict[str, type]:
     """Returns a subclass for each library other than httpx. Add them to the globals of the module, where unittest looks."""
     return {
         name: type(name, (case,), {"library": library, "__module__": case.__module__})

@@ -1,15 +1,14 @@
 """What locks and leaders do through the client. The same cases run against the test registry and against real members."""
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import secrets
 import threading
 import time
 import unittest
+from collections.abc import Callable
 from contextlib import ExitStack
-from typing import Any, Callable, List, Tuple, cast
+from typing import Any, cast
 from unittest import mock
 
 from chora_manifest_client import (
@@ -40,7 +39,7 @@ def soon(condition: Callable[[], object]) -> None:
 class Work:
     """A ``lead`` function that logs its terms, and that takes as long to stop as the test wants."""
 
-    def __init__(self, label: str, log: List[str]) -> None:
+    def __init__(self, label: str, log: list[str]) -> None:
         self.may_stop = threading.Event()
         self.may_stop.set()
         self._label, self._log = label, log
@@ -57,29 +56,29 @@ class Base:
     """This class hides the cases from the discovery of tests, which should run only their subclasses."""
 
     class LockCases(unittest.TestCase):
-        urls: List[str]
+        urls: list[str]
 
         def setUp(self) -> None:
             self.name = f"job-{secrets.token_hex(4)}"
             self.stack = ExitStack()
             self.addCleanup(self.stack.close)
             self.operator = self.client()
-            self.log: List[str] = []
+            self.log: list[str] = []
 
         def client(self) -> ManifestClient:
             return self.stack.enter_context(ManifestClient(self.urls))
 
-        def waiting(self) -> List[str]:
+        def waiting(self) -> list[str]:
             return [owner for lock in self.operator.list_locks(name=self.name) for owner in lock["next"]]
 
-        def leaders(self) -> List[str]:
+        def leaders(self) -> list[str]:
             return [record["id"] for record in self.operator.get_instances(self.name, leader=True)]
 
         def candidate(self, label: str, **more: Any) -> RegisteredInstance:
             block = self.client().registered(self.name, "1.0.0", INTERFACES, instance_id=label, candidate=True, **more)
             return self.stack.enter_context(block)
 
-        def two_candidates(self) -> Tuple[RegisteredInstance, Work, RegisteredInstance]:
+        def two_candidates(self) -> tuple[RegisteredInstance, Work, RegisteredInstance]:
             work = Work("a", self.log)
             first = self.candidate("a", lead=work)
             self.stack.callback(work.may_stop.set)
@@ -87,7 +86,7 @@ class Base:
             return first, work, self.candidate("b", lead=Work("b", self.log))
 
         def test_waiting_clients_get_the_lock_in_order_with_growing_tokens(self) -> None:
-            grants: List[Tuple[str, int]] = []
+            grants: list[tuple[str, int]] = []
 
             def take(owner: str) -> None:
                 with self.operator.lock(self.name, owner=owner, ttl=60) as lock:
@@ -116,7 +115,7 @@ class Base:
                     self.assertEqual(len(self.operator.list_locks(name=self.name, environment="staging")), 1)
 
         def test_a_revoked_holder_is_told_and_the_next_waits_for_the_end_of_its_block(self) -> None:
-            losses: "queue.SimpleQueue[LockLostError]" = queue.SimpleQueue()
+            losses: queue.SimpleQueue[LockLostError] = queue.SimpleQueue()
             successor = self.client().lock(self.name, owner="b", ttl=60)
             with self.assertRaisesRegex(LockLostError, "revoked by 127.0.0.1"):
                 with self.client().lock(self.name, ttl=60, on_lost=losses.put) as lock:
@@ -139,8 +138,9 @@ class Base:
             self.assertEqual({known.failures for known in self.operator._calls.members._members}, {0})
 
         def test_wrong_arguments_name_their_field(self) -> None:
-            wrong: List[Tuple[str, Any]] = [("ttl", 1), ("ttl", "5"), ("environment", "moon"), ("owner", ""), ("wait", -1)]
-            for field, value in [*wrong, ("on_lost", 3), ("ttl", float("nan"))]:
+            wrong: list[tuple[str, Any]] = [("ttl", 1), ("ttl", "5"), ("environment", "moon"), ("owner", ""), ("wait", -1)]
+            wrong += [("on_lost", 3), ("ttl", float("nan"))]
+            for field, value in wrong:
                 with self.subTest(field), self.assertRaises(ValidationError) as caught:
                     self.operator.lock(self.name, **{field: value}).acquire()
                 self.assertEqual(caught.exception.field, field)

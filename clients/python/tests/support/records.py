@@ -1,11 +1,9 @@
 """Records as the registry shows them."""
 
-from __future__ import annotations
-
-from typing import Any, Dict
+from typing import Any
 
 
-def record(name: str = "orchestrator", id: str = "orchestrator-1", status: str = "up", **more: Any) -> Dict[str, Any]:
+def record(name: str = "orchestrator", id: str = "orchestrator-1", status: str = "up", **more: Any) -> dict[str, Any]:
     return {
         "name": name,
         "id": id,

@@ -1,14 +1,13 @@
 """An HTTP server that responds as a test tells it, and records all requests."""
 
-from __future__ import annotations
-
 import json
 import queue
 import socket
 import threading
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Callable, Dict, List, Mapping, Optional, Union
+from typing import Any
 
 from chora_manifest_client.testing import send
 from chora_manifest_client.testing.http_calls import Reply
@@ -32,7 +31,7 @@ class Respond:
     status: int = 200
     content: Any = None
     headers: Mapping[str, str] = field(default_factory=dict)
-    raw: Optional[bytes] = None
+    raw: bytes | None = None
     close_after: bool = False
 
 
@@ -40,7 +39,7 @@ class Respond:
 class HangUp:
     """Close the connection without a response, or in the middle of the body."""
 
-    after_half_of: Optional[bytes] = None
+    after_half_of: bytes | None = None
 
 
 @dataclass(frozen=True)
@@ -52,21 +51,21 @@ class Stream:
     """A stream of events that a test sends one by one, until it ends or breaks the stream."""
 
     def __init__(self, *texts: str) -> None:
-        self._pieces: "queue.SimpleQueue[Optional[bytes]]" = queue.SimpleQueue()
+        self._pieces: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         self._is_torn = False
         self.is_open = threading.Event()  #: its head has been sent
         for text in texts:
             self.send(text)
 
-    def send(self, text: str) -> "Stream":
+    def send(self, text: str) -> Stream:
         self._pieces.put(text.encode())
         return self
 
-    def end(self) -> "Stream":
+    def end(self) -> Stream:
         self._pieces.put(None)
         return self
 
-    def tear(self) -> "Stream":
+    def tear(self) -> Stream:
         self._is_torn = True
         return self.end()
 
@@ -89,7 +88,7 @@ class Stream:
             handler.wfile.write(b"0\r\n\r\n")
 
 
-Behaviour = Union[Respond, HangUp, StaySilent, Stream, Reply]
+Behaviour = Respond | HangUp | StaySilent | Stream | Reply
 
 
 INDEX = {"X-Manifest-Index": "7"}
@@ -98,9 +97,9 @@ REGISTERED = Respond(201, {"lease_id": 7, "heartbeat_interval": 10})
 
 
 def refuse(
-    status: int, code: str, *, retryable: bool = False, retry_after: Optional[str] = None, **more: Any
+    status: int, code: str, *, retryable: bool = False, retry_after: str | None = None, **more: Any
 ) -> Respond:
-    body: Dict[str, Any] = {"error": code, "message": f"because of {code}", "request_id": "r-1", "retryable": retryable}
+    body: dict[str, Any] = {"error": code, "message": f"because of {code}", "request_id": "r-1", "retryable": retryable}
     body.update(more)
     return Respond(status, body, {} if retry_after is None else {"Retry-After": retry_after})
 
@@ -108,12 +107,12 @@ def refuse(
 class ScriptedServer:
     """Responds with ``behaviours`` in turn; the last one repeats. A function returns the behaviour for a request."""
 
-    def __init__(self, *behaviours: Union[Behaviour, Callable[[Received], Behaviour]]) -> None:
+    def __init__(self, *behaviours: Behaviour | Callable[[Received], Behaviour]) -> None:
         self._behaviours = list(behaviours) or [Respond(204)]
         self._lock = threading.Lock()
         self._stopped = threading.Event()
-        self.received: List[Received] = []
-        self.connections: List[socket.socket] = []
+        self.received: list[Received] = []
+        self.connections: list[socket.socket] = []
         self.ended = threading.Event()  #: a connection came to its end
         outer = self
 
@@ -220,7 +219,7 @@ class ScriptedServer:
         self.close_connections()
         self._thread.join()
 
-    def __enter__(self) -> "ScriptedServer":
+    def __enter__(self) -> ScriptedServer:
         return self
 
     def __exit__(self, *_: Any) -> None:

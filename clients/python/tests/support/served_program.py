@@ -11,10 +11,11 @@ import itertools
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import ThreadingMixIn
-from typing import Any, Iterator
+from typing import Any
 from wsgiref.simple_server import WSGIServer, make_server
 
 from chora_manifest_client import ManifestClient

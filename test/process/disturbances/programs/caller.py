@@ -3,9 +3,10 @@
 import asyncio
 import json
 import sys
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any, Awaitable, Callable, Dict, Tuple
+from typing import Any
 
 import aiohttp
 import httpx
@@ -16,7 +17,7 @@ from chora_manifest_client.for_aiohttp import ServiceMiddleware
 from chora_manifest_client.for_httpx import ServiceTransport
 from chora_manifest_client.for_requests import ServiceAdapter
 
-Message = Dict[str, Any]
+Message = dict[str, Any]
 
 #: Sends a request. A library that blocks uses the given thread.
 Send = Callable[[Message, ThreadPoolExecutor], Awaitable[Message]]
@@ -63,7 +64,7 @@ def open_aiohttp(client: ManifestClient, timeout: float) -> Send:
 LIBRARIES = {"httpx": open_httpx, "requests": open_requests, "aiohttp": open_aiohttp}
 
 
-async def run_lane(send: Send, queue: "asyncio.Queue[Message]") -> None:
+async def run_lane(send: Send, queue: asyncio.Queue[Message]) -> None:
     thread = ThreadPoolExecutor(1)
     while True:
         request = await queue.get()
@@ -75,8 +76,8 @@ async def run_lane(send: Send, queue: "asyncio.Queue[Message]") -> None:
 
 
 async def main() -> None:
-    callers: Dict[str, Send] = {}
-    lanes: Dict[Tuple[str, int], "asyncio.Queue[Message]"] = {}
+    callers: dict[str, Send] = {}
+    lanes: dict[tuple[str, int], asyncio.Queue[Message]] = {}
     # The event loop keeps only weak references to its tasks.
     tasks = []
     while line := await asyncio.to_thread(sys.stdin.readline):

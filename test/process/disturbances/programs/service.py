@@ -7,8 +7,9 @@ import os
 import sys
 import time
 import uuid
+from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Dict, Iterator, Optional
+from typing import Any
 
 from chora_manifest_client import ManifestClient
 
@@ -27,7 +28,7 @@ def pause_after(path: str, event: bytes) -> float:
     return PAUSES_SECONDS.get(path, 0.5) if b"part" in event else 0.5
 
 
-def issue_receipt(call: Optional[str], method: str) -> bytes:
+def issue_receipt(call: str | None, method: str) -> bytes:
     receipt = str(uuid.uuid4())
     # A single write keeps the lines of several threads apart.
     sys.stdout.write(json.dumps({"call": call, "method": method, "receipt": receipt}) + "\n")
@@ -59,7 +60,7 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(b"0\r\n\r\n")
 
 
-async def application(scope: Dict[str, Any], receive: Any, send: Any) -> None:
+async def application(scope: dict[str, Any], receive: Any, send: Any) -> None:
     if scope["path"] not in STREAMS:
         receipt = issue_receipt(dict(scope["headers"]).get(b"x-call", b"").decode(), scope["method"])
         await send({"type": "http.response.start", "status": 200})

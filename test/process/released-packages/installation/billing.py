@@ -5,8 +5,9 @@ import json
 import os
 import threading
 import time
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, Callable, Optional
+from typing import Any
 
 import httpx
 
@@ -57,7 +58,7 @@ def take_lock(_: str) -> None:
         hold(f"job in {ENVIRONMENT}", lock.fencing_token, lambda: time.sleep(1.5))
 
 
-def repeat(action: str, act: Callable[[str], Optional[list[str]]]) -> None:
+def repeat(action: str, act: Callable[[str], list[str] | None]) -> None:
     for count in itertools.count():
         action_id, from_ms = f"{PROGRAM}-{count}", time.time() * 1000
         try:

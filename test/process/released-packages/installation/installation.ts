@@ -1,10 +1,9 @@
 /** The hosts and the programs of an installation. Each program has a name, and starts from the files of a release. */
 
 import { writeFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { adminTokenOf } from '../../../../src/server/api/access/secrets.ts';
 import { clusterSecret, fastProgram, memberFlags, patientRequests } from '../../../harness/cluster.ts';
-import { httpLibraries } from '../../../harness/http-libraries.ts';
 import { projectDirectory } from '../../../harness/python.ts';
 import type { RestAnswer } from '../../../harness/rest.ts';
 import { v8Flags } from '../../../harness/v8-flags.ts';
@@ -173,7 +172,7 @@ export class Installation {
       ...connection[host],
       ...((host !== 'production' || language !== 'python') && { MANIFEST_ENVIRONMENT: environmentOf[host] }),
       TTL: JSON.stringify(ttl),
-      PYTHONPATH: [httpLibraries, join(root, 'clients/python/src')].join(delimiter),
+      PYTHONPATH: join(root, 'clients/python/src'),
     });
     return name;
   }

@@ -5,6 +5,7 @@ import http2 from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { hasModules, howToInstallPackages, python } from '../../../harness/python.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { requestBeside } from './grpc-calls.ts';
 
@@ -127,16 +128,13 @@ export const h2load = command(
   (output) => Number(/\((\d+)\) data/.exec(output)?.[1]),
 );
 
-/** Debian's packages are for Debian's Python, which need not be the first one of the path. */
-function python(module: string, debianPackage: string): OtherClient {
-  const check = ['-c', `import importlib.util as u; exit(not u.find_spec('${module}'))`];
-  const program = ['/usr/bin/python3', 'python3'].find((one) => spawnSync(one, check).status === 0);
+function inPython(module: string): OtherClient {
   return {
     name: `Python ${module}`,
-    missing: program ? null : `is missing: apt-get install ${debianPackage}`,
+    missing: hasModules(module) ? null : `is missing. ${howToInstallPackages}`,
     start(address) {
       const parameters = ['-u', join(import.meta.dirname, 'other-clients.py'), module, address];
-      const child = spawn(program ?? '', parameters, { stdio: ['pipe', 'pipe', 'inherit'] });
+      const child = spawn(python, parameters, { stdio: ['pipe', 'pipe', 'inherit'] });
       const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
       return {
         close: () => void child.kill(),
@@ -151,11 +149,4 @@ function python(module: string, debianPackage: string): OtherClient {
 }
 
 /** Implementations of HTTP/2 and gRPC that share no code with the server. */
-export const otherClients = [
-  nodeHttp2,
-  curl,
-  nghttp,
-  h2load,
-  python('h2', 'python3-h2'),
-  python('grpc', 'python3-grpcio'),
-];
+export const otherClients = [nodeHttp2, curl, nghttp, h2load, inPython('h2'), inPython('grpc')];

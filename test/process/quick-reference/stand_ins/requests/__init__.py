@@ -1,11 +1,9 @@
 """As much of the library of this name as the quick reference uses, for machines that do not have it."""
 
-from __future__ import annotations
-
 import json as _json
 import urllib.error
 import urllib.request
-from typing import Any, Dict, Optional
+from typing import Any
 
 from . import exceptions
 
@@ -32,16 +30,16 @@ class Response:
             raise exceptions.HTTPError(f"{self.status_code} for url: {self.url}")
 
 
-def get(url: str, *, timeout: Optional[float] = None) -> Response:
+def get(url: str, *, timeout: float | None = None) -> Response:
     return _send("GET", url, None, timeout)
 
 
-def post(url: str, *, json: Any = None, timeout: Optional[float] = None) -> Response:
+def post(url: str, *, json: Any = None, timeout: float | None = None) -> Response:
     return _send("POST", url, json, timeout)
 
 
-def _send(method: str, url: str, json: Any, timeout: Optional[float]) -> Response:
-    headers: Dict[str, str] = {} if json is None else {"Content-Type": "application/json"}
+def _send(method: str, url: str, json: Any, timeout: float | None) -> Response:
+    headers: dict[str, str] = {} if json is None else {"Content-Type": "application/json"}
     data = None if json is None else _json.dumps(json).encode()
     request = urllib.request.Request(url, data, headers, method=method)
     try:
