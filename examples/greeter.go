@@ -1,11 +1,10 @@
-// A service that registers and finds another service over REST, with nothing but the standard library (Go 1.19 or newer).
+// A service that registers and finds another service over REST, with nothing but the standard library (Go 1.27 or newer).
 // See docs/languages.md.
 // Run: go build -o greeter examples/greeter.go && PORT=9003 ./greeter
 package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"uuid"
 )
 
 var (
@@ -33,8 +33,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	http.HandleFunc("/greet/", func(response http.ResponseWriter, request *http.Request) {
-		fmt.Fprintf(response, "Hello %s\n", strings.TrimPrefix(request.URL.Path, "/greet/"))
+	http.HandleFunc("GET /greet/{name}", func(response http.ResponseWriter, request *http.Request) {
+		fmt.Fprintf(response, "Hello %s\n", request.PathValue("name"))
 	})
 	billing := &service{name: "billing"}
 	billing.lookUp()
@@ -48,11 +48,7 @@ func main() {
 	go server.Serve(listener)
 
 	// Each process has an id of its own, so it never replaces or deregisters the instance of another process.
-	random := make([]byte, 8)
-	if _, err := rand.Read(random); err != nil {
-		log.Fatal(err)
-	}
-	id := fmt.Sprintf("greeter-%x", random)
+	id := "greeter-" + uuid.New().String()
 	path := "/v1/services/greeter/" + id
 	keepRegistered(stopped, path, fmt.Sprintf(
 		`{"name": "greeter", "id": "%s", "version": "1.0.0", "interfaces": {"REST": "http://%s"}}`, id, listener.Addr()))

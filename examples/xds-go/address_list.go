@@ -20,7 +20,7 @@ func (list addressList) Scheme() string { return list.scheme }
 
 func (list addressList) Build(target resolver.Target, client resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
 	var addresses []resolver.Address
-	for _, address := range strings.Split(target.Endpoint(), ",") {
+	for address := range strings.SplitSeq(target.Endpoint(), ",") {
 		addresses = append(addresses, resolver.Address{Addr: address})
 	}
 	// A client uses the first address that works, so a random order spreads the clients over the members.

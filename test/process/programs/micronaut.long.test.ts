@@ -7,7 +7,7 @@ import { startLocalAgent } from './local-agent.ts';
 import { isMissing, jvmOptions, temporaryDirectory } from './program.ts';
 
 const [java, maven] = [toolPath('java'), toolPath('mvn')];
-const skip = isMissing([java, maven], 'On Debian: apt-get install default-jdk-headless maven');
+const skip = isMissing([java, maven], 'Put Java 25 and Maven 3.10 on the PATH.');
 
 /** Builds the service in the folder `micronaut`, and returns its class path. */
 async function build(): Promise<string> {

@@ -9,7 +9,7 @@ import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { isMissing, jvmOptions, timeoutMs } from './program.ts';
 
 const [java, maven] = [toolPath('java'), toolPath('mvn')];
-const isSkipped = isMissing([java, maven, haproxy], 'On Debian: apt-get install default-jdk-headless maven haproxy');
+const isSkipped = isMissing([java, maven, haproxy], 'Put Java 25, Maven 3.10 and haproxy on the PATH.');
 
 const example = join(projectDirectory, 'examples/spring');
 

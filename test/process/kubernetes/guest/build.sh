@@ -28,7 +28,7 @@ make_base_image() {
 
 make_pause_image() {
   local image
-  gcc -Os -static -o pause "$here/files/pause.c"
+  gcc -std=gnu23 -Os -static -o pause "$here/files/pause.c"
   image=$(buildah from scratch) && buildah copy "$image" pause /pause
   buildah config --user 65535:65535 --entrypoint '["/pause"]' "$image"
   rm -f pause.tar && buildah commit --rm "$image" docker-archive:pause.tar:local.invalid/pause:1

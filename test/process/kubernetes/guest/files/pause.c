@@ -2,13 +2,13 @@
 #include <signal.h>
 #include <sys/wait.h>
 
-int main(void) {
+int main() {
   sigset_t all;
   int received = SIGCHLD;
   sigfillset(&all);
-  sigprocmask(SIG_BLOCK, &all, 0);
+  sigprocmask(SIG_BLOCK, &all, nullptr);
   while (received != SIGTERM && received != SIGINT) {
-    while (waitpid(-1, 0, WNOHANG) > 0) {}
+    while (waitpid(-1, nullptr, WNOHANG) > 0) {}
     sigwait(&all, &received);
   }
 }
