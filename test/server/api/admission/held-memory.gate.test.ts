@@ -297,8 +297,13 @@ describe('a REST body that is not complete', () => {
     const socket = net.connect(Number(port), hostname).on('error', () => {});
     closers.push(() => socket.destroy());
     socket.write('POST /v1/heartbeats HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n');
-    socket.write(`Transfer-Encoding: chunked\r\n\r\n${'1\r\n \r\n'.repeat(5_000)}`);
-    await expect(closeOf(socket.resume())).resolves.toBeDefined();
+    socket.setNoDelay().resume().write('Transfer-Encoding: chunked\r\n\r\n');
+    // Node.js joins the chunks that arrive together, so each one gets its own packet.
+    for (let parts = 0; parts < 20_000 && !socket.destroyed; parts++) {
+      socket.write('1\r\n \r\n');
+      await new Promise(setImmediate);
+    }
+    expect(socket.destroyed).toBe(true);
   });
 
   test('is refused at once without a token', async () => {
