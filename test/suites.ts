@@ -13,6 +13,7 @@ export const isolated: readonly string[] = [
   'test/client/grpc/grpc-lookup.gate.test.ts',
   'test/server/config/owner-races.gate.test.ts',
   'test/projections/history/call-report-store.gate.test.ts',
+  'test/projections/roster/footprint.gate.test.ts',
   'test/member/backup/failing-disk.gate.test.ts',
   'test/member/backup/hanging-backup-disk.gate.test.ts',
   'test/member/backup/trial-load.gate.test.ts',
