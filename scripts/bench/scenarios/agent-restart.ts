@@ -23,7 +23,7 @@ export const agentRestartScenario = (count = 20_000): Scenario => ({
       await stage.end(system);
     }
     return {
-      method: `${digits(count / servicesOfAgent)} simulated host agents each register ${servicesOfAgent} instances with an HTTP check, as in the scenario \`managed-fleets\`. When the cluster is calm, all three members get SIGKILL and start together. When all members respond, each agent sends what a real agent sends after a restart: its heartbeats, its node, a read of its services, and one confirmation of all its instances. Release 0.7 and earlier refuse the confirmation, and get each instance again. ${calmMethod} The CPU time is that of all three members, and the memory is the resident size of the largest member. The expiries are those of living instances. The case runs once.`,
+      method: `${digits(count / servicesOfAgent)} simulated host agents each register ${servicesOfAgent} instances with an HTTP check, as in the scenario \`managed-fleets\`. When the cluster is calm, all three members get SIGKILL and start together. When all members respond, each agent sends what a real agent sends after a restart: its heartbeats, its node, a read of its services, and one confirmation of all its instances. ${calmMethod} The CPU time is that of all three members, and the memory is the resident size of the largest member. The expiries are those of living instances. The case runs once.`,
       columns: [
         { key: 'allAnswerMs', title: 'all members', unit: 'ms' },
         { key: 'allUpMs', title: 'all instances up', unit: 'ms' },
