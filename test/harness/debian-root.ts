@@ -20,8 +20,11 @@ export function whyNoDebianRoot(): string | null {
     : `The .tar.gz and the .deb were not tested. Their test needs: ${missing.join(', ')}.`;
 }
 
+/** A root has no network, so it needs the libraries of Node.js in advance. */
+const usualPackages = ['systemd', 'libatomic1'];
+
 /** Installs the smallest system of this machine's release from its own mirror, plus `packages`. */
-export async function bootstrap(path: string, packages: readonly string[] = ['systemd']): Promise<void> {
+export async function bootstrap(path: string, packages: readonly string[] = usualPackages): Promise<void> {
   const suite = /^VERSION_CODENAME=(.+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'stable';
   const sources = execFileSync('apt-get', ['indextargets', '--format', '$(ORIGIN) $(REPO_URI)', `Release: ${suite}`]);
   // Vendors use the same release names, but have no base system. Without a mirror, debootstrap uses its default.
