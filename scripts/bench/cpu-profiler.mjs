@@ -1,7 +1,6 @@
 /**
  * Loaded into a member before its program (`node --import`): profiles it from SIGUSR2 on and leaves the profile in
  * BENCH_PROFILE_DIRECTORY when it ends by itself. (`--cpu-prof` cannot be given to a member by its environment.)
- * Plain JavaScript: Node 20 takes no types.
  */
 import { writeFileSync } from 'node:fs';
 import { Session } from 'node:inspector';

@@ -1,6 +1,6 @@
 /**
  * Loaded into a member before its program (`node --import`), so that a test can shift the member's wall clock and slow
- * down or break its disk while it runs. Plain JavaScript: Node 20 takes no types. The file named by CHAOS_CONTROLS holds
+ * down or break its disk while it runs. The file named by CHAOS_CONTROLS holds
  * JSON, as `member-controls.ts` writes it; a number of its own in it is written back once it is in force.
  */
 import fs, { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';

@@ -1,8 +1,10 @@
 """The calls for asyncio, which run the blocking calls in threads of the client."""
 
+from __future__ import annotations
+
 import functools
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Unpack, overload
+import sys
+from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar, Union, overload
 
 from .call_threads import CallThreads
 from .drain_records import RestartRun
@@ -38,6 +40,14 @@ from .sync_client import SyncManifestClient
 from .waiting import WaitProgress
 from .watch_async import AsyncWatch
 
+# At run time, too: frameworks read the types of functions.
+if sys.version_info >= (3, 11):
+    from typing import Unpack
+elif TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+_T = TypeVar("_T")
+
 
 class AsyncCalls(SyncManifestClient):
     """A part of ``ManifestClient``."""
@@ -50,11 +60,11 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Mapping[str, str] | None = None,
-        metadata: Mapping[str, Any] | None = None,
+        interfaces: Optional[Mapping[str, str]] = None,
+        metadata: Optional[Mapping[str, Any]] = None,
         *,
-        instance_id: str | None = None,
-        ttl: Mapping[str, float] | None = None,
+        instance_id: Optional[str] = None,
+        ttl: Optional[Mapping[str, float]] = None,
         **fields: Unpack[OptionalFields],
     ) -> str:
         """See ``register``."""
@@ -67,16 +77,16 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Mapping[str, str] | None = None,
-        metadata: Mapping[str, Any] | None = None,
+        interfaces: Optional[Mapping[str, str]] = None,
+        metadata: Optional[Mapping[str, Any]] = None,
         *,
-        instance_id: str | None = None,
-        ttl: Mapping[str, float] | None = None,
-        lead: AsyncLead | None = None,
-        interval: float | None = None,
-        on_failure: Callable[[Exception, int], HookResult] | None = None,
-        on_recovered: Callable[[int], HookResult] | None = None,
-        on_reregistered: Callable[[str], HookResult] | None = None,
+        instance_id: Optional[str] = None,
+        ttl: Optional[Mapping[str, float]] = None,
+        lead: Optional[AsyncLead] = None,
+        interval: Optional[float] = None,
+        on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
+        on_recovered: Optional[Callable[[int], HookResult]] = None,
+        on_reregistered: Optional[Callable[[str], HookResult]] = None,
         handle_signals: bool = False,
         keep_trying: bool = False,
         **fields: Unpack[OptionalFields],
@@ -99,7 +109,7 @@ class AsyncCalls(SyncManifestClient):
         )
         return AsyncRegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
-    async def heartbeat_async(self, name: str, instance_id: str, lease_id: int | None = None) -> int | None:
+    async def heartbeat_async(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> Optional[int]:
         """See ``heartbeat``."""
         return await self._in_thread(functools.partial(self.heartbeat, name, instance_id, lease_id))
 
@@ -108,10 +118,10 @@ class AsyncCalls(SyncManifestClient):
         name: str,
         instance_id: str,
         *,
-        version: str | None = None,
-        interfaces: Mapping[str, str | None] | None = None,
-        metadata: Mapping[str, Any] | None = None,
-        lease_id: int | None = None,
+        version: Optional[str] = None,
+        interfaces: Optional[Mapping[str, Optional[str]]] = None,
+        metadata: Optional[Mapping[str, Any]] = None,
+        lease_id: Optional[int] = None,
     ) -> ServiceRecord:
         """See ``update``."""
         return await self._in_thread(
@@ -131,10 +141,10 @@ class AsyncCalls(SyncManifestClient):
         name: str,
         instance_id: str,
         *,
-        draining: bool | None = None,
-        weight: int | None = None,
-        reason: str | None = None,
-        min_up: int | None = None,
+        draining: Optional[bool] = None,
+        weight: Optional[int] = None,
+        reason: Optional[str] = None,
+        min_up: Optional[int] = None,
         force: bool = False,
     ) -> Maintenance:
         """See ``set_maintenance``."""
@@ -144,7 +154,7 @@ class AsyncCalls(SyncManifestClient):
             )
         )
 
-    async def expect_async(self, name: str, count: int, *, environment: str | None = None) -> Expectation:
+    async def expect_async(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
         """See ``expect``."""
         return await self._in_thread(lambda: self.expect(name, count, environment=environment))
 
@@ -153,11 +163,11 @@ class AsyncCalls(SyncManifestClient):
         node: str,
         *,
         draining: bool,
-        reason: str | None = None,
-        min_up: int | None = None,
+        reason: Optional[str] = None,
+        min_up: Optional[int] = None,
         force: bool = False,
         restart: bool = False,
-        run: RestartRun | None = None,
+        run: Optional[RestartRun] = None,
     ) -> NodeMaintenance:
         """See ``set_node_maintenance``."""
         return await self._in_thread(
@@ -167,7 +177,7 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def deregister_async(
-        self, name: str, instance_id: str, lease_id: int | None = None, *, reason: str | None = None
+        self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None
     ) -> None:
         """See ``deregister``."""
         await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id, reason=reason))
@@ -180,10 +190,10 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         *,
-        ttl: float | None = None,
-        wait: float | None = None,
-        environment: str | None = None,
-        owner: str | None = None,
+        ttl: Optional[float] = None,
+        wait: Optional[float] = None,
+        environment: Optional[str] = None,
+        owner: Optional[str] = None,
         on_lost: OnLost = None,
     ) -> AsyncLock:
         """See ``lock``; for ``async with``. A loss calls ``on_lost`` in the event loop, and cancels the body of the block."""
@@ -191,13 +201,13 @@ class AsyncCalls(SyncManifestClient):
         return AsyncLock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     async def list_locks_async(
-        self, *, name: str | None = None, environment: str | None = None, consistency: str | None = None
-    ) -> list[LockRecord]:
+        self, *, name: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+    ) -> List[LockRecord]:
         """See ``list_locks``."""
         return await self._in_thread(lambda: self.list_locks(name=name, environment=environment, consistency=consistency))
 
     async def revoke_lock_async(
-        self, name: str, *, environment: str | None = None, fencing_token: int | None = None
+        self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None
     ) -> LockRecord:
         """See ``revoke_lock``."""
         return await self._in_thread(lambda: self.revoke_lock(name, environment=environment, fencing_token=fencing_token))
@@ -206,9 +216,9 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         *,
-        consistency: str | None = None,
-        datacenter: str | None = None,
-        environment: str | None = None,
+        consistency: Optional[str] = None,
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
         **filters: Unpack[ChoiceFilters],
     ) -> ServiceRecord:
         """See ``get_service``."""
@@ -217,23 +227,23 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def get_instances_async(
-        self, name: str, *, consistency: str | None = None, **filters: Unpack[InstanceFilters]
-    ) -> list[ServiceRecord]:
+        self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]
+    ) -> List[ServiceRecord]:
         """See ``get_instances``."""
         return await self._in_thread(functools.partial(self.get_instances, name, consistency=consistency, **filters))
 
-    async def lookup_async(self, name: str, *, consistency: str | None = None, **filters: Unpack[InstanceFilters]) -> Lookup:
+    async def lookup_async(self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]) -> Lookup:
         """See ``lookup``."""
         return await self._in_thread(functools.partial(self.lookup, name, consistency=consistency, **filters))
 
     async def list_services_async(
         self,
         *,
-        limit: int | None = None,
+        limit: Optional[int] = None,
         offset: int = 0,
-        consistency: str | None = None,
+        consistency: Optional[str] = None,
         **filters: Unpack[Filters],
-    ) -> list[ServiceRecord]:
+    ) -> List[ServiceRecord]:
         """See ``list_services``."""
         return await self._in_thread(
             functools.partial(self.list_services, limit=limit, offset=offset, consistency=consistency, **filters)
@@ -242,11 +252,11 @@ class AsyncCalls(SyncManifestClient):
     async def get_catalog_async(
         self,
         *,
-        name: str | None = None,
-        service: str | Iterable[str] | None = None,
-        consistency: str | None = None,
-        datacenter: str | None = None,
-    ) -> list[ServiceSummary]:
+        name: Optional[str] = None,
+        service: Union[str, Iterable[str], None] = None,
+        consistency: Optional[str] = None,
+        datacenter: Optional[str] = None,
+    ) -> List[ServiceSummary]:
         """See ``get_catalog``."""
         return await self._in_thread(
             functools.partial(self.get_catalog, name=name, service=service, consistency=consistency, datacenter=datacenter)
@@ -255,14 +265,14 @@ class AsyncCalls(SyncManifestClient):
     async def history_async(
         self,
         *,
-        type: str | Iterable[str] | None = None,
-        since: str | None = None,
-        until: str | None = None,
-        before: int | None = None,
+        type: Union[str, Iterable[str], None] = None,
+        since: Optional[str] = None,
+        until: Optional[str] = None,
+        before: Optional[int] = None,
         grouped: bool = False,
         limit: int = 100,
         cluster_events: bool = False,
-        consistency: str | None = None,
+        consistency: Optional[str] = None,
         **filters: Unpack[Filters],
     ) -> HistoryPage:
         """See ``history``."""
@@ -272,33 +282,33 @@ class AsyncCalls(SyncManifestClient):
         return await self._in_thread(functools.partial(page, since=since, until=until, consistency=consistency, **filters))
 
     async def why_async(
-        self, name: str, *, at: str | None = None, environment: str | None = None, consistency: str | None = None
+        self, name: str, *, at: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> Explanation:
         """See ``why``."""
         return await self._in_thread(lambda: self.why(name, at=at, environment=environment, consistency=consistency))
 
-    async def search_async(self, text: str, limit: int = 10, *, consistency: str | None = None) -> list[SearchHit]:
+    async def search_async(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
         """See ``search``."""
         return await self._in_thread(functools.partial(self.search, text, limit, consistency=consistency))
 
     @overload
     async def get_dependencies_async(
-        self, *, environment: str | None = None, consistency: str | None = None
+        self, *, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> DependencyGraph: ...
 
     @overload
     async def get_dependencies_async(
-        self, name: str, *, transitive: bool = False, environment: str | None = None, consistency: str | None = None
+        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> ServiceDependencies: ...
 
     async def get_dependencies_async(
         self,
-        name: str | None = None,
+        name: Optional[str] = None,
         *,
         transitive: bool = False,
-        environment: str | None = None,
-        consistency: str | None = None,
-    ) -> DependencyGraph | ServiceDependencies:
+        environment: Optional[str] = None,
+        consistency: Optional[str] = None,
+    ) -> Union[DependencyGraph, ServiceDependencies]:
         """See ``get_dependencies``."""
         if name is None:
             return await self._in_thread(lambda: self.get_dependencies(environment=environment, consistency=consistency))
@@ -308,7 +318,7 @@ class AsyncCalls(SyncManifestClient):
         return await self._in_thread(call)
 
     async def get_dependents_async(
-        self, name: str, *, transitive: bool = False, environment: str | None = None, consistency: str | None = None
+        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
     ) -> ServiceDependents:
         """See ``get_dependents``."""
         return await self._in_thread(
@@ -316,21 +326,21 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def resolve_async(
-        self, names: Iterable[str], *, datacenter: str | None = None, environment: str | None = None
-    ) -> dict[str, ServiceRecord]:
+        self, names: Iterable[str], *, datacenter: Optional[str] = None, environment: Optional[str] = None
+    ) -> Dict[str, ServiceRecord]:
         """See ``resolve``."""
         return await self._in_thread(functools.partial(self.resolve, names, datacenter=datacenter, environment=environment))
 
     async def wait_for_async(
         self,
         names: Iterable[str],
-        timeout: float | None = 30.0,
+        timeout: Optional[float] = 30.0,
         *,
-        on_progress: Callable[[WaitProgress], None] | None = None,
+        on_progress: Optional[Callable[[WaitProgress], None]] = None,
         handle_signals: bool = False,
-        datacenter: str | None = None,
-        environment: str | None = None,
-    ) -> dict[str, ServiceRecord]:
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
+    ) -> Dict[str, ServiceRecord]:
         """See ``wait_for``."""
         return await self._wait(names, timeout, on_progress, handle_signals, datacenter, environment).run_async()
 
@@ -338,8 +348,8 @@ class AsyncCalls(SyncManifestClient):
         self,
         *,
         initial: bool = False,
-        from_revision: int | None = None,
-        patience: float | None = None,
+        from_revision: Optional[int] = None,
+        patience: Optional[float] = None,
         cluster_events: bool = False,
         **filters: Unpack[Filters],
     ) -> AsyncWatch:
@@ -354,11 +364,11 @@ class AsyncCalls(SyncManifestClient):
         """See ``health``."""
         return await self._in_thread(self.health)
 
-    async def get_overview_async(self, *, environment: str | None = None, consistency: str | None = None) -> Overview:
+    async def get_overview_async(self, *, environment: Optional[str] = None, consistency: Optional[str] = None) -> Overview:
         """See ``get_overview``."""
         return await self._in_thread(lambda: self.get_overview(environment=environment, consistency=consistency))
 
-    async def get_watchers_async(self, name: str) -> list[WatcherRecord]:
+    async def get_watchers_async(self, name: str) -> List[WatcherRecord]:
         """See ``get_watchers``."""
         return await self._in_thread(lambda: self.get_watchers(name))
 
@@ -366,5 +376,5 @@ class AsyncCalls(SyncManifestClient):
         """See ``get_figures``."""
         return await self._in_thread(self.get_figures)
 
-    async def _in_thread[T](self, call: Callable[[], T]) -> T:
+    async def _in_thread(self, call: Callable[[], _T]) -> _T:
         return await self._threads.run(self._calls.queued(call))

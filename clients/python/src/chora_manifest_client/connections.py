@@ -1,5 +1,7 @@
 """HTTP connections to one member, kept open between requests and shared by all threads."""
 
+from __future__ import annotations
+
 import functools
 import http.client
 import os
@@ -8,9 +10,8 @@ import socket
 import ssl
 import zlib
 from collections import deque
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Deque, List, Mapping, Optional
 
 from . import clock, fork_safety
 from .address import Address
@@ -84,7 +85,7 @@ class Connections:
     def __init__(self, address: Address, trust: Trust = None) -> None:
         self._address = address
         self._trust = trust
-        self._idle: deque[Connection] = deque()
+        self._idle: Deque[Connection] = deque()
         self._is_closed = False
         #: The peer that did not respond to the latest request, if any.
         self._avoided: Any = None
@@ -94,7 +95,7 @@ class Connections:
         method: str,
         target: str,
         headers: Mapping[str, str],
-        body: bytes | None,
+        body: Optional[bytes],
         limit_seconds: float,
     ) -> HttpResponse:
         """Sends one request and reads the whole response within this time.
@@ -190,7 +191,7 @@ class Connections:
                 return
             connection.close()
 
-    def _take(self) -> Connection | None:
+    def _take(self) -> Optional[Connection]:
         while True:
             try:
                 kept = self._idle.pop()
@@ -224,7 +225,7 @@ def lower_case(response: http.client.HTTPResponse) -> Mapping[str, str]:
 
 
 def _read_all(response: http.client.HTTPResponse) -> bytes:
-    pieces: list[bytes] = []
+    pieces: List[bytes] = []
     size_bytes = 0
     while response.length != 0 and not response.isclosed():
         piece = response.read1(65_536)

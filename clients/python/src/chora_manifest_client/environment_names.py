@@ -3,10 +3,11 @@
 The client sends only the long names, which are the names in the records that it gets back.
 """
 
+from __future__ import annotations
+
 import difflib
 import re
-from collections.abc import Mapping
-from typing import Any
+from typing import Any, Dict, List, Mapping, Optional
 
 #: The standard environments. The further ones, such as ``staging-qa`` and ``pr-12-on-staging``, are in no list.
 ENVIRONMENTS = ("development", "staging", "production")
@@ -43,7 +44,7 @@ def is_word_for_environment(tag: str) -> bool:
     return tag.lower() in _LONG_NAMES or tag.lower() in _CONSUL_WORDS or is_further(tag)
 
 
-def base_of(environment: str | None) -> str | None:
+def base_of(environment: Optional[str]) -> Optional[str]:
     """Returns the environment whose services a preview borrows, or ``None`` for any other environment."""
     return (environment or "").partition(_PREVIEW_INFIX)[2] or None
 
@@ -56,7 +57,7 @@ def long_name(value: Any) -> Any:
     return name if is_further(name) else _LONG_NAMES.get(name, value)
 
 
-def with_long_names(fields: Mapping[str, Any]) -> dict[str, Any]:
+def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
     """Copies the fields of a request, with the long names in ``environment`` and ``metadata.environment``."""
     copy = dict(fields)
     if "environment" in copy:
@@ -67,7 +68,7 @@ def with_long_names(fields: Mapping[str, Any]) -> dict[str, Any]:
     return copy
 
 
-def _suggested(text: str) -> str | None:
+def _suggested(text: str) -> Optional[str]:
     """Returns the environment that a text probably means, such as ``staging-qa`` for ``qa``."""
     name = re.sub(r"[\s_.]+", "-", _FALLBACK_SUFFIX.sub("", text.strip().lower()))
     own, infix, base = name.rpartition(_PREVIEW_INFIX)
@@ -94,7 +95,7 @@ def environment_problem(value: Any) -> str:
     return ". ".join([f'{rule}, not "{value}"', *_broken_rules(value), advice])
 
 
-def _broken_rules(text: str) -> list[str]:
+def _broken_rules(text: str) -> List[str]:
     """Returns the rules for the name of a preview that a text breaks, and that the examples of a refusal do not show."""
     name = text.strip().lower()
     rules = []

@@ -1,14 +1,15 @@
 """Server-Sent Events (HTML Standard, section 9.2) as one member sends them."""
 
+from __future__ import annotations
+
 import codecs
 import http.client
 import os
 import re
 import socket
 import ssl
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, List, Mapping, Optional
 
 from . import clock, green
 from .address import Address
@@ -31,7 +32,7 @@ class SentEvent:
 
     event: str
     data: str
-    id: str | None = None
+    id: Optional[str] = None
 
 
 class EventParser:
@@ -41,17 +42,17 @@ class EventParser:
         self._decoder = codecs.getincrementaldecoder("utf-8-sig")("replace")
         self._rest = ""
         self._event = ""
-        self._data: list[str] = []
-        self._id: str | None = None
+        self._data: List[str] = []
+        self._id: Optional[str] = None
         self._size_characters = 0
 
-    def take(self, piece: bytes) -> list[SentEvent]:
+    def take(self, piece: bytes) -> List[SentEvent]:
         """Returns the events that end in this piece.
 
         Raises:
             ValueError: an event is longer than any of a registry.
         """
-        events: list[SentEvent] = []
+        events: List[SentEvent] = []
         *lines, self._rest = _LINE_END.split(self._rest + self._decoder.decode(piece))
         for line in lines:
             self._size_characters += len(line)
@@ -67,7 +68,7 @@ class EventParser:
 
     def _take_field(self, line: str) -> None:
         name, _, value = line.partition(":")
-        value = value.removeprefix(" ")
+        value = value[1:] if value.startswith(" ") else value
         if name == "event":
             self._event = value
         elif name == "data":
@@ -83,11 +84,11 @@ class EventStream:
         self._address = address
         self._connection = connection
         self._parser = EventParser()
-        self._response: http.client.HTTPResponse | None = None
+        self._response: Optional[http.client.HTTPResponse] = None
         #: How long ``read`` has waited since the latest event. The program may need any time between two calls.
         self._waited_seconds = 0.0
 
-    def begin(self, target: str, headers: Mapping[str, str], timeout_seconds: float) -> HttpResponse | None:
+    def begin(self, target: str, headers: Mapping[str, str], timeout_seconds: float) -> Optional[HttpResponse]:
         """Sends the request and waits for the headers. Returns the response if it is not a stream of events.
 
         Raises:
@@ -108,7 +109,7 @@ class EventStream:
             message = f"no response from {self._address} ({reason_of(problem)})."
             raise error_of("service_unavailable", message) from problem
 
-    def read(self) -> list[SentEvent]:
+    def read(self) -> List[SentEvent]:
         """Waits for the next piece and returns the events that it completes, which may be none.
 
         Raises:

@@ -5,7 +5,10 @@
 >>> await http.get("http://billing/invoices/7")
 """
 
+from __future__ import annotations
+
 import asyncio
+from typing import Optional
 
 import aiohttp
 from yarl import URL
@@ -49,7 +52,7 @@ class ServiceMiddleware:
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: str | None = None,
+        zone: Optional[str] = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
     ) -> None:

@@ -5,10 +5,11 @@
 >>> http.get("http://billing/invoices/7", timeout=2)
 """
 
+from __future__ import annotations
+
 import socket
 import traceback
-from collections.abc import Iterator
-from typing import Any
+from typing import Any, Iterator, Optional
 from urllib.parse import urlsplit
 
 import requests
@@ -48,7 +49,7 @@ class ServiceAdapter(HTTPAdapter):
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: str | None = None,
+        zone: Optional[str] = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
         pool_connections: int = 100,

@@ -4,8 +4,10 @@ A member that requires TLS refuses such a request, but the token has crossed the
 one request without a token.
 """
 
+from __future__ import annotations
+
 import re
-from collections.abc import Mapping
+from typing import Mapping, Optional
 
 from .address import Address
 from .connections import Connections, HttpResponse, NoResponseError, NotSentError
@@ -27,7 +29,7 @@ class PlaintextGuard:
         """Call this if the server may have restarted with other options."""
         self._is_served = False
 
-    def find_refusal(self, headers: Mapping[str, str], limit_seconds: float) -> HttpResponse | None:
+    def find_refusal(self, headers: Mapping[str, str], limit_seconds: float) -> Optional[HttpResponse]:
         """Returns ``None`` if a request with these headers may be sent, or else the response to the question.
 
         Raises:

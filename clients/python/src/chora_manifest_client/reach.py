@@ -4,8 +4,9 @@ An environment *claims* a service while it has an instance of it, and for a whil
 environment only if that environment has no claim, so that an outage never moves its calls to another one.
 """
 
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from __future__ import annotations
+
+from typing import Iterable, NamedTuple, Optional, Sequence, Tuple
 
 from .caller import ALL, PLAIN, Caller, effective_caller, environment_of_caller, kind_of_caller
 from .environment_names import base_of
@@ -18,7 +19,7 @@ SHARED_KEY = "manifest_shared"
 _SERVICES_OF_MEMBERS = ("manifest", "consul")
 
 #: The groups of instances that a caller gets. A group is an environment, ``unlabelled``, or ``shared with`` and a name.
-Reach = tuple[str, ...]
+Reach = Tuple[str, ...]
 
 _OF_PRODUCTION: Reach = ("production", "unlabelled")
 _WITHOUT_PRODUCTION: Reach = ("unlabelled", "staging", "development")
@@ -27,9 +28,9 @@ _WITHOUT_PRODUCTION: Reach = ("unlabelled", "staging", "development")
 class Placed(NamedTuple):
     """What the choice needs to know of an instance. Equal values count once, so one of them can stand for many instances."""
 
-    environment: str | None
+    environment: Optional[str]
     #: The callers that get the instance if their environment lacks the service: ``all``, or those in ``development``.
-    shared_with: str | None
+    shared_with: Optional[str]
     claims_production: bool
 
 
@@ -37,15 +38,15 @@ class Told(NamedTuple):
     """What a member reports about a whole service in the fields of its records."""
 
     claims: Sequence[str] = ()
-    caller: str | None = None
+    caller: Optional[str] = None
 
 
-def environment_of(record: ServiceRecord) -> str | None:
-    environment: str | None = record.get("metadata", {}).get("environment")
+def environment_of(record: ServiceRecord) -> Optional[str]:
+    environment: Optional[str] = record.get("metadata", {}).get("environment")
     return environment
 
 
-def steps_of(environment: str) -> tuple[str, ...]:
+def steps_of(environment: str) -> Tuple[str, ...]:
     """Returns the environments that a caller tries in turn: its own, and the base of a preview."""
     base = base_of(environment)
     return (environment,) if base is None else (environment, base)
@@ -107,7 +108,7 @@ def is_within(reach: Reach, placed: Placed) -> bool:
 
 
 def reached_records(
-    records: Sequence[ServiceRecord], own: Caller, hidden: Iterable[Placed] = (), told: Told | None = None
+    records: Sequence[ServiceRecord], own: Caller, hidden: Iterable[Placed] = (), told: Optional[Told] = None
 ) -> Sequence[ServiceRecord]:
     """Applies ``reach_of`` to the records of one service.
 

@@ -1,13 +1,15 @@
 """Records that several callers share."""
 
-from typing import Any, NoReturn
+from __future__ import annotations
+
+from typing import Any, Dict, List, NoReturn
 
 
 def _refuse(*_: Any, **__: Any) -> NoReturn:
     raise TypeError("This record is shared and read-only. Change a copy: copy.deepcopy(record).")
 
 
-class ReadOnlyDict(dict[str, Any]):
+class ReadOnlyDict(Dict[str, Any]):
     """A dict that cannot be changed. Copies of it can."""
 
     __setitem__ = __delitem__ = __ior__ = clear = pop = popitem = setdefault = update = _refuse
@@ -16,7 +18,7 @@ class ReadOnlyDict(dict[str, Any]):
         return dict, (dict(self),)
 
 
-class ReadOnlyList(list[Any]):
+class ReadOnlyList(List[Any]):
     """A list that cannot be changed. Copies of it can."""
 
     __setitem__ = __delitem__ = __iadd__ = __imul__ = _refuse

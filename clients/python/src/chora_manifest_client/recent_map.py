@@ -1,9 +1,13 @@
 """A cache with a limited number of entries."""
 
-from collections.abc import Hashable
+from __future__ import annotations
+
+from typing import Dict, Generic, Hashable, Optional, TypeVar
+
+Value = TypeVar("Value")
 
 
-class RecentMap[Value]:
+class RecentMap(Generic[Value]):
     """Keeps the entries that were set or read last: at least half of ``max_entries``, and at most all of them.
 
     The cache has two generations, and drops the older one as a whole. It takes no lock, so that signal handlers can use it.
@@ -12,10 +16,10 @@ class RecentMap[Value]:
 
     def __init__(self, max_entries: int) -> None:
         self._half = max_entries // 2
-        self._newer: dict[Hashable, Value] = {}
-        self._older: dict[Hashable, Value] = {}
+        self._newer: Dict[Hashable, Value] = {}
+        self._older: Dict[Hashable, Value] = {}
 
-    def get(self, key: Hashable) -> Value | None:
+    def get(self, key: Hashable) -> Optional[Value]:
         """Returns the value, or ``None`` if the cache does not have it."""
         value = self._newer.get(key)
         if value is None:

@@ -1,7 +1,15 @@
 """Types of the parts of a registration. They are plain dictionaries at run time."""
 
-from collections.abc import Iterable
-from typing import TypedDict
+from __future__ import annotations
+
+from typing import Dict, Iterable, Optional
+
+from .typed_dict import TypedDict
+
+
+class _CheckBase(TypedDict):
+    #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
+    type: str
 
 
 class CheckSettings(TypedDict, total=False):
@@ -28,21 +36,18 @@ class CheckSettings(TypedDict, total=False):
     interval: float
     timeout: float
     #: No read returns these two.
-    headers: dict[str, str]
+    headers: Dict[str, str]
     body: str
 
 
-class Check(CheckSettings):
+class Check(_CheckBase, CheckSettings, total=False):
     """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
-
-    #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
-    type: str
 
 
 class OptionalFields(TypedDict, total=False):
     """The fields of a registration that ``register`` and ``registered`` take as keywords, and that most instances lack."""
 
-    checks: Iterable[Check] | None
+    checks: Optional[Iterable[Check]]
     permanent: bool
     candidate: bool
-    confirms_handover: bool | None
+    confirms_handover: Optional[bool]

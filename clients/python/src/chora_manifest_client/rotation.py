@@ -1,8 +1,10 @@
 """Which of several instances a caller gets."""
 
+from __future__ import annotations
+
 import bisect
 import itertools
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from typing import Callable, Hashable, Iterator, Sequence, Tuple
 
 from .environment import system_random
 from .errors import ServiceNotFoundError
@@ -17,7 +19,7 @@ _DEFAULT_WEIGHT = 100
 _MAX_SERVICES = 10_000
 
 #: The instances with the best health, and the running sums of their weights if these differ.
-_Usable = tuple[Sequence[ServiceRecord], Sequence[int]]
+_Usable = Tuple[Sequence[ServiceRecord], Sequence[int]]
 
 
 class Rotation:
@@ -30,7 +32,7 @@ class Rotation:
         self._chance = chance
         self._turns: RecentMap[Iterator[int]] = RecentMap(_MAX_SERVICES)
         #: The latest records of each service, with those that are usable. A cache passes the same tuple until they change.
-        self._usable: RecentMap[tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
+        self._usable: RecentMap[Tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
 
     def choose(self, records: Sequence[ServiceRecord], filters: Hashable = ()) -> ServiceRecord:
         """One of the instances with the best health, one after another. Draining ones are the last of each kind.
@@ -72,7 +74,7 @@ def describe_clash(name: str, records: Sequence[ServiceRecord]) -> str:
     return f" The services {names} have the same native name, and calls by that name reach {reached}."
 
 
-def best_records(records: Sequence[ServiceRecord]) -> tuple[ServiceRecord, ...]:
+def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
     """Returns the instances of one service that the traffic table allows."""
     ranks = list(map(_rank, records))
     best = min(ranks, default=None)
@@ -85,7 +87,7 @@ def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
     return usable, list(itertools.accumulate(weights)) if len(set(weights)) > 1 else []
 
 
-def _rank(record: ServiceRecord) -> tuple[int, bool]:
+def _rank(record: ServiceRecord) -> Tuple[int, bool]:
     return _HEALTH_ORDER.get(traffic_status(record), len(_HEALTH_ORDER)), record.get("draining", False)
 
 
@@ -105,7 +107,7 @@ def is_serving(record: ServiceRecord) -> bool:
     return is_taken_as_up(record) and not record.get("draining", False)
 
 
-def list_order(record: ServiceRecord) -> tuple[bool, int, str]:
+def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:
     """The order of the instances of a service: healthy ones first, draining ones last, then by id."""
     return record.get("draining", False), health_rank(record), record["id"]
 

@@ -1,6 +1,8 @@
 """When an instance is paused."""
 
-from collections.abc import Callable
+from __future__ import annotations
+
+from typing import Callable
 
 _FAILURES_BEFORE_PAUSE = 3
 _FIRST_PAUSE_SECONDS = 1.0

@@ -1,8 +1,9 @@
 """What the adapters need to classify the errors and responses of their libraries, and to raise errors of their own."""
 
+from __future__ import annotations
+
 import ssl
-from collections.abc import Mapping
-from typing import Any
+from typing import Any, List, Mapping
 
 from ..errors import ServiceNotFoundError
 from ..served_as import REFUSAL_HEADER, REFUSAL_STATUS
@@ -50,7 +51,7 @@ def classify_broken_connection(error: BaseException, target: Target) -> Outcome:
 _CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 
 
-def list_causes(error: BaseException) -> list[BaseException]:
+def list_causes(error: BaseException) -> List[BaseException]:
     """Returns the error and all that it wraps. ``__context__`` is left out, because it can be any error of the program."""
     causes = [error]
     for cause in causes:

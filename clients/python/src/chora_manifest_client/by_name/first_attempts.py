@@ -1,9 +1,11 @@
 """The numbers of a report in which each call counts once."""
 
-from typing import Any
+from __future__ import annotations
+
+from typing import Any, Dict
 
 #: The counts of one instance, as a report has them.
-Fields = dict[str, Any]
+Fields = Dict[str, Any]
 
 
 class FirstAttempts:

@@ -3,7 +3,9 @@
 Each outcome takes constant time, however many instances the service has.
 """
 
-from collections.abc import Sequence
+from __future__ import annotations
+
+from typing import Dict, FrozenSet, Optional, Sequence
 
 from ..recent_map import RecentMap
 from .circuit_breaker import CircuitBreaker
@@ -33,7 +35,7 @@ class RecentResponses:
         #: Whether the latest request that was served has got the status 500 or 429.
         self.has_just_failed = False
         self.is_outlier = False
-        self.latest: Outcome | None = None
+        self.latest: Optional[Outcome] = None
         #: How many attempts must be served before the instance counts as working again.
         self.until_steady = 0
         #: How often a pause has ended early since a request last worked.
@@ -73,7 +75,7 @@ class RecentResponses:
 
 class OutlierDetector:
     def __init__(self) -> None:
-        self._siblings: frozenset[RecentResponses] = frozenset()
+        self._siblings: FrozenSet[RecentResponses] = frozenset()
         #: How many of the siblings are outliers.
         self._outliers = 0
         #: How many of the siblings have served their last three attempts.
@@ -81,7 +83,7 @@ class OutlierDetector:
         self._failing_requests = FailingRequests()
         self._error_test, self._server_error_test, self._unserved_test = ErrorTest(), ErrorTest(), CusumTest()
         #: The paused instances that accept connections. Bad requests may have caused their failures.
-        self._doubted: dict[RecentResponses, CircuitBreaker] = {}
+        self._doubted: Dict[RecentResponses, CircuitBreaker] = {}
 
     def update(self, siblings: Sequence[RecentResponses]) -> None:
         """Takes the instances that may get calls."""

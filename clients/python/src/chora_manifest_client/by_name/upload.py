@@ -1,7 +1,8 @@
 """Hands a stream or a large body to an HTTP library."""
 
-from collections.abc import AsyncIterator, Iterator
-from typing import Any
+from __future__ import annotations
+
+from typing import Any, AsyncIterator, Iterator
 
 from .call import Call
 

@@ -1,7 +1,9 @@
 """The blocking calls for locks."""
 
+from __future__ import annotations
+
 import uuid
-from typing import cast
+from typing import List, Optional, cast
 
 from .. import arguments
 from ..filters import query_of
@@ -25,10 +27,10 @@ class LockCalls:
         self,
         name: str,
         *,
-        ttl: float | None = None,
-        wait: float | None = None,
-        environment: str | None = None,
-        owner: str | None = None,
+        ttl: Optional[float] = None,
+        wait: Optional[float] = None,
+        environment: Optional[str] = None,
+        owner: Optional[str] = None,
         on_lost: OnLost = None,
     ) -> Lock:
         """Holds a lock for a ``with`` block. Clients get the lock in the order in which they asked for it.
@@ -57,8 +59,8 @@ class LockCalls:
         return Lock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     def list_locks(
-        self, *, name: str | None = None, environment: str | None = None, consistency: str | None = None
-    ) -> list[LockRecord]:
+        self, *, name: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+    ) -> List[LockRecord]:
         """Returns the locks that a client holds or waits for, by name and environment.
 
         Args:
@@ -68,8 +70,8 @@ class LockCalls:
             ValidationError: ``field`` names the wrong argument.
             UnavailableError: no member could be reached.
         """
-        locks: list[LockRecord] = []
-        cursor: str | None = None
+        locks: List[LockRecord] = []
+        cursor: Optional[str] = None
         while True:
             query = query_of(name=name, environment=environment, consistency=consistency, limit=str(_PAGE_SIZE), cursor=cursor)
             page = self._calls.call(Request("GET", "/v1/locks", query, returns=("locks", "next"))).content
@@ -80,7 +82,7 @@ class LockCalls:
                 raise not_a_registry("The server")
             cursor = page["next"]
 
-    def revoke_lock(self, name: str, *, environment: str | None = None, fencing_token: int | None = None) -> LockRecord:
+    def revoke_lock(self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None) -> LockRecord:
         """Takes a lock from its holder. The next client gets the lock when the holder has stopped, or when its ttl ends.
 
         Returns:

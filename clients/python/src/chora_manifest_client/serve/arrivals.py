@@ -1,8 +1,10 @@
 """Decides how long a server works after its deregistration, because callers learn of the deregistration late."""
 
+from __future__ import annotations
+
 import math
 import time
-from collections.abc import Callable
+from typing import Callable
 
 from ..exit_handlers import PROPAGATION_SECONDS
 

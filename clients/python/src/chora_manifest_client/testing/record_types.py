@@ -1,10 +1,12 @@
 """The form in which a registry for tests stores its instances and their times."""
 
-import time
-from typing import Any
+from __future__ import annotations
 
-Record = dict[str, Any]
-Key = tuple[str, str]
+import time
+from typing import Any, Dict, Tuple
+
+Record = Dict[str, Any]
+Key = Tuple[str, str]
 #: What an operator sets, with its default.
 DEFAULT_MAINTENANCE: Record = {"draining": False, "weight": 100}
 

@@ -1,8 +1,9 @@
 """Decides which instances and events a filter of a registry for tests selects."""
 
-from collections.abc import Mapping
+from __future__ import annotations
+
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, cast
+from typing import Any, Mapping, NamedTuple, Optional, Tuple, cast
 
 from ..environment_names import base_of, is_further
 from ..filters import text_of
@@ -17,22 +18,22 @@ from .versions import is_within
 class Filter:
     """Conditions that an instance must meet, all of them."""
 
-    status: str | None = None
-    tags: tuple[str, ...] = ()
-    environment: str | None = None
+    status: Optional[str] = None
+    tags: Tuple[str, ...] = ()
+    environment: Optional[str] = None
     #: Reports show all environments. A lookup omits the further ones that it does not name.
-    include_environment: str | None = "*"
-    dependency: str | None = None
-    interface: str | None = None
-    instance_id: str | None = None
-    version: str | None = None
+    include_environment: Optional[str] = "*"
+    dependency: Optional[str] = None
+    interface: Optional[str] = None
+    instance_id: Optional[str] = None
+    version: Optional[str] = None
     metadata: Mapping[str, str] = field(default_factory=dict)
     name: str = ""
-    services: tuple[str, ...] | None = None
-    leader: bool | None = None
-    source: str | None = None
+    services: Optional[Tuple[str, ...]] = None
+    leader: Optional[bool] = None
+    source: Optional[str] = None
     #: The name of another region, of which the test registry has no instances.
-    datacenter: str | None = None
+    datacenter: Optional[str] = None
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
@@ -55,7 +56,7 @@ class Filter:
             and all(key in metadata and _is_equal(metadata[key], text) for key, text in self.metadata.items())
         )
 
-    def shows(self, environment: str | None) -> bool:
+    def shows(self, environment: Optional[str]) -> bool:
         if self.include_environment == "*" or self.instance_id or self.source or not is_further(environment):
             return True
         return environment in (self.environment, self.include_environment, base_of(self.include_environment))
@@ -69,17 +70,17 @@ class Event(NamedTuple):
     revision: int
     type: str
     record: Record
-    previous: Record | None
+    previous: Optional[Record]
     #: When it happened, in seconds since the Unix epoch.
     seconds: float
-    reason: str | None = None
+    reason: Optional[str] = None
 
 
 def concerns(event: Event, conditions: Filter) -> bool:
     return conditions.matches(event.record) or (event.previous is not None and conditions.matches(event.previous))
 
 
-def shown(event: Event, conditions: Filter) -> tuple[str, int, Record]:
+def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
     record, previous = dict(event.record), event.previous
     if previous is not None:
         basic = ("status", "lease_id", "version", "interfaces", "metadata", "ttl")
