@@ -62,7 +62,7 @@ export class Driver {
     const { stdout, stderr } = this.#child;
     if (stdout) createInterface(stdout).on('line', (line) => this.lines.push(JSON.parse(line)));
     if (stderr) createInterface(stderr).on('line', (line) => this.errors.push(line));
-    this.#child.on('exit', () => {
+    this.#child.on('close', () => {
       this.#hasEnded = true;
     });
   }

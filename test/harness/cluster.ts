@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createWriteStream, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -162,14 +162,14 @@ export class Cluster {
         ...env,
       },
     });
-    const log = createWriteStream(member.logFile, { flags: 'a' });
-    child.stdout?.pipe(log, { end: false });
-    child.stderr?.pipe(log, { end: false });
+    const log = openSync(member.logFile, 'a');
+    for (const output of [child.stdout, child.stderr]) output.on('data', (bytes) => appendFileSync(log, bytes));
     member.child = child;
     member.exited = new Promise((resolve) => {
-      child.once('exit', (code) => {
+      // At the event `exit`, the member's last lines can still be in the pipes.
+      child.once('close', (code) => {
         member.child = null;
-        log.end();
+        closeSync(log);
         resolve(code);
       });
     });
@@ -183,7 +183,7 @@ export class Cluster {
     return signal === 'SIGKILL' || signal === 'SIGTERM' ? member.exited : null;
   }
 
-  /** The exit code, once the process has ended by itself. */
+  /** The exit code, once the process has ended by itself and its log is complete. */
   exited(i: number): Promise<number | null> {
     return this.#member(i).exited;
   }
