@@ -29,7 +29,7 @@ export function memoryUsed(): number {
   return spaces.reduce((sum, { space_used_size }) => sum + space_used_size, process.memoryUsage().arrayBuffers);
 }
 
-/** Finds the work that keeps a block of Node's buffer pool in memory. A block has 64 KiB in Node.js 24. */
+/** Finds the work that keeps a block of Node's buffer pool in memory. A block has 64 KiB. */
 export class PoolBlocks {
   readonly #blocks: { readonly block: WeakRef<object>; readonly work: string }[] = [];
 

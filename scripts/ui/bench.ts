@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
@@ -144,7 +143,6 @@ const browser = await launchChromium();
 const cluster = await startCluster({ nodes: members });
 const client = new ManifestClient(cluster.grpcAddresses, { timeoutMs: 60_000 });
 const stopping = new AbortController();
-setMaxListeners(0, stopping.signal);
 try {
   const url = cluster.url(0);
   const filledMs = Date.now();

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import type { Omissions, SourceInstance } from '../shared/replicated/sources/sources.ts';
 import { type HolderCalls, SourceHolder, type SourceHolderOptions } from './holder/source-holder.ts';
 import type { Origin, OriginContext, OriginReports, Report } from './origin.ts';
@@ -49,8 +48,6 @@ export function contextOf(
   wording: OutageWording,
   { facilities, log, signal }: Pick<OriginContext, 'facilities' | 'log' | 'signal'>,
 ): OriginContext {
-  // Each request and each pause listens to the signal, and an origin can have any number of watches.
-  setMaxListeners(0, signal);
   const readings = new Readings(facilities, log, wording);
   holder.originResponds(false);
   readings.subscribe(() => holder.originResponds(readings.isCurrent));

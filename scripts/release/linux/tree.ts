@@ -38,7 +38,7 @@ export function writeInto(root: string, path: string, content: string | Buffer, 
   chmodSync(file, mode);
 }
 
-/** Lists the regular files. It does not use the option `recursive`, with which Node.js 24 also follows links to folders. */
+/** Lists the regular files. It does not use the option `recursive`, which also follows links to folders. */
 export function filesBelow(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);

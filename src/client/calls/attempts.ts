@@ -10,7 +10,7 @@ import {
   isWorthAnother,
   verdict,
 } from './call-errors.ts';
-import { allowManyListeners, Ending, onAbort } from './ending.ts';
+import { Ending, onAbort } from './ending.ts';
 import { type Facilities, sleep, systemFacilities } from './facilities.ts';
 import type { CaSource, ClientTransport, RemoteMember } from './member.ts';
 import { type KnownMember, Members } from './members.ts';
@@ -114,7 +114,6 @@ export class Attempts {
     const discoverEveryMs = settings.discover === false ? null : (settings.discoverEveryMs ?? defaultDiscoverEveryMs);
     const trusting = { ...transport, connect: (address: string) => transport.connect(address, settings.ca) };
     this.members = new Members(trusting, addresses, discoverEveryMs, tokenForReads, this.facilities);
-    allowManyListeners(this.#closing.signal);
   }
 
   /** This signal is aborted when the client is closed. */

@@ -19,12 +19,8 @@ export class Ending {
     timeoutMs?: number,
     facilities: Facilities = systemFacilities,
   ) {
-    allowManyListeners(this.#controller.signal);
     this.#sources = sources.filter((source) => source !== undefined);
-    for (const source of this.#sources) {
-      allowManyListeners(source);
-      source.addEventListener('abort', this.#follow);
-    }
+    for (const source of this.#sources) source.addEventListener('abort', this.#follow);
     if (timeoutMs !== undefined) this.#cancelTimer = facilities.after(timeoutMs, this.#expire);
     if (this.#sources.some(({ aborted }) => aborted)) this.#follow();
   }
@@ -62,17 +58,7 @@ export class Ending {
 /** Calls `listener` once the signal is aborted, or now if it is already. @returns a function that removes the listener */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (!signal) return () => {};
-  allowManyListeners(signal);
   signal.addEventListener('abort', listener);
   if (signal.aborted) listener();
   return () => signal.removeEventListener('abort', listener);
-}
-
-/** Node warns about more than ten listeners of one signal, which is normal where many calls share it. Browsers do not. */
-export function allowManyListeners(signal: AbortSignal): void {
-  try {
-    globalThis.process?.getBuiltinModule?.('node:events').setMaxListeners(0, signal);
-  } catch {
-    // Test environments such as jsdom have signals of their own, without this limit.
-  }
 }

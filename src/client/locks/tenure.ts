@@ -1,4 +1,3 @@
-import { allowManyListeners } from '../calls/ending.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import { LockLostError } from './lock-errors.ts';
 
@@ -41,7 +40,6 @@ export class Tenure {
     this.ttlMs = ttlMs;
     this.#renewedAtMs = sentAtMs;
     this.#facilities = facilities;
-    allowManyListeners(this.#ending.signal);
     this.#check();
   }
 

@@ -65,7 +65,7 @@ export const caAdvice = ' Set MANIFEST_CA_FILE to a file with its CA, which "cho
 const maxResponseBytes = 128 * 1024 * 1024;
 
 /**
- * The parts of a body. If `signal` is aborted while the last ones are decompressed, Node.js 20 never ends the stream by itself.
+ * The parts of a body. They end when `signal` is aborted, also if the `fetch` of the response leaves its stream open.
  * @throws the reason of the signal
  */
 export async function* partsOf(body: HttpBody, signal: AbortSignal): AsyncGenerator<Uint8Array, void> {

@@ -14,9 +14,8 @@ export interface Verdict {
  */
 export function loadOnTrial(file: string, signal: AbortSignal): Promise<Verdict | null> {
   // The child holds the same state as this process. It must never make the kernel end a process for lack of memory.
-  const freeBytes = Math.min(freemem(), process.availableMemory?.() ?? Number.POSITIVE_INFINITY);
-  const isLimitUnknown = !process.availableMemory && process.constrainedMemory();
-  if (isLimitUnknown || freeBytes < 1.5 * process.memoryUsage.rss()) return Promise.resolve(null);
+  const freeBytes = Math.min(freemem(), process.availableMemory());
+  if (freeBytes < 1.5 * process.memoryUsage.rss()) return Promise.resolve(null);
   const verdict = new Promise<Verdict | null>((resolve) => {
     fork(fileURLToPath(new URL('./trial-load-main.js', import.meta.url)), [file], {
       execArgv: [`--max-old-space-size=${Math.floor(heapLimitBytes / 1024 ** 2)}`, '--single-threaded-gc'],

@@ -51,10 +51,7 @@ export class LookupBatches {
     const line = this.#lineOf(options);
     const equal = line.waiting.get(key);
     if (equal) return equal.result;
-    let resolve: Waiting['resolve'] = () => {};
-    const result = new Promise<ServiceLookupResult>((settle) => {
-      resolve = settle;
-    });
+    const { promise: result, resolve } = Promise.withResolvers<ServiceLookupResult>();
     line.waiting.set(key, { key, name, filter, requestId: options.requestId, result, resolve });
     this.#schedule(line);
     return result;

@@ -1,6 +1,6 @@
 /**
  * Copies bytes into a buffer outside Node's buffer pool. Use this for bytes that are kept: a pooled log entry of 24
- * bytes would keep a whole block of the pool in memory, which has 64 KiB in Node.js 24.
+ * bytes would keep a whole block of the pool in memory, which has 64 KiB.
  */
 export function copyOf(bytes: Uint8Array): Buffer {
   const own = Buffer.allocUnsafeSlow(bytes.length);

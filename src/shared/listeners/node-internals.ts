@@ -59,18 +59,10 @@ export function closeConnectionAfter(response: ServerResponse): void {
 export function skipFurtherRequests(socket: HttpSocket): void {
   if (!socket.parser) return;
   socket.parser.onIncoming = (request) => {
-    // After a real upgrade, Node 20 stops handling the socket's errors, and the next error would crash the process.
+    // An upgrade would take the socket from the server, which must still send the earlier responses and handle errors.
     request.upgrade = false;
     return stopParsing;
   };
-}
-
-/** Closes a pipelined response that never got its socket, in the way in which Node closes the current response. */
-export function closeQueuedResponse(response: ServerResponse): void {
-  response.destroy();
-  // Without this flag, `finished` from node:stream never calls back, and Fastify waits for that call.
-  Object.assign(response, { _closed: true });
-  response.emit('close');
 }
 
 /** Listens for the TLS errors of a socket that no `tls.Server` has created. Such a socket does not emit them as `error`. */

@@ -1,5 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
-import { once, setMaxListeners } from 'node:events';
+import { once } from 'node:events';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { type KeptRegistration, ManifestClient as RestClient, type ServiceView } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
@@ -71,7 +71,6 @@ export class Observers {
     this.#cluster = cluster;
     this.#violation = violation;
     this.#observations = new Observations(violation);
-    setMaxListeners(0, this.#end.signal);
   }
 
   /** Resolves when every observer sees the registry. @param watchers how many watches to open */

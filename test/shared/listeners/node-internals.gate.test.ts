@@ -6,7 +6,6 @@ import { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import {
   closeConnectionAfter,
-  closeQueuedResponse,
   interceptEvents,
   isPausedByHttpServer,
   onTlsError,
@@ -123,7 +122,7 @@ test('the server skips further requests, and still handles the errors of the soc
   expect(String(await once(client, 'data'))).toMatch(/^HTTP\/1.1 200/);
 });
 
-test('a queued response that was closed emits close, and counts as finished afterwards', async () => {
+test('a queued response emits close when its connection closes, and counts as finished afterwards', async () => {
   const { client, responses } = await connectToHttp();
   client.write(get('/first') + get('/queued'));
   await expect.poll(() => responses.length, patience).toBe(2);
@@ -131,7 +130,7 @@ test('a queued response that was closed emits close, and counts as finished afte
   expect(queued.socket).toBeNull();
 
   const closed = once(queued, 'close');
-  closeQueuedResponse(queued);
+  client.destroy();
   await closed;
   await new Promise((resolve) => finished(queued, resolve));
 });

@@ -91,8 +91,6 @@ export class EventStream {
     // The keep-alive comments must stop first: a write after the end of the response would crash the process.
     clearInterval(this.#comments);
     if (this.#response.destroyed) return;
-    // The response is uncorked first, because Node 22 and 24 send the end of a response before its corked data.
-    this.#release();
     this.#response.end(ending);
     this.#countUnread();
   }

@@ -2,11 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { memoize } from '../../../shared/base/memoize.ts';
 import { asSparse } from '../../../shared/base/sparse-objects.ts';
-import {
-  closeConnectionAfter,
-  closeQueuedResponse,
-  skipFurtherRequests,
-} from '../../../shared/listeners/node-internals.ts';
+import { closeConnectionAfter, skipFurtherRequests } from '../../../shared/listeners/node-internals.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
 import { memoryOfHead } from './requests.ts';
 
@@ -42,17 +38,10 @@ function isOfWrite({ req }: ServerResponse): boolean {
 /** Tracks the unsent responses of each connection. A client that pipelines its requests can have several. */
 export class OpenResponses {
   readonly #memory: HeldMemory;
-  readonly #connectionOf = memoize(new WeakMap<Socket, Connection>(), (socket: Socket): Connection => {
-    const open = new Set<ServerResponse>();
-    // When a socket closes, Node 20 and 22 close only the response that is being sent. The queued responses must be
-    // closed too, or their places in the budget would never be freed.
-    socket.once('close', () =>
-      setImmediate(() => {
-        for (const response of open) closeQueuedResponse(response);
-      }),
-    );
-    return { open, answered: null };
-  });
+  readonly #connectionOf = memoize(
+    new WeakMap<Socket, Connection>(),
+    (): Connection => ({ open: new Set(), answered: null }),
+  );
 
   /** @param memory counts the pipelined requests that wait for earlier responses */
   constructor(memory: HeldMemory) {

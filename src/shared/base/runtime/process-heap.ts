@@ -6,7 +6,7 @@ const mebibyte = 1024 * 1024;
 
 const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
 
-/** New objects fill one semi-space of the young generation. Up to Node.js 22, it grows to at most this size. */
+/** New objects fill one semi-space of the young generation. `limitYoungGeneration` keeps it at this size. */
 const usualSemiSpaceBytes = 16 * mebibyte;
 
 const reportedBytes = getHeapStatistics().heap_size_limit;
@@ -91,8 +91,8 @@ const usualGrowth = 20;
 let youngGenerationObserver: PerformanceObserver | undefined;
 
 /**
- * Keeps the young generation at its usual size, unless the user has chosen a size. Node.js 24 lets two semi-spaces grow to
- * 64 MiB each in every process. Only a busy process with a small state may do that: it serves a quarter more requests
+ * Keeps the young generation at its usual size, unless the user has chosen a size. V8 lets two semi-spaces grow to
+ * 32 MiB each in every process. Only a busy process with a small state may do that: it serves a quarter more requests
  * then, and has the memory to spare.
  *
  * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.

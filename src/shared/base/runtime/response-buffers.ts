@@ -1,5 +1,5 @@
 /**
- * Large responses reuse their buffers, whose sizes are multiples of this. On Node.js 24, each newly allocated buffer
+ * Large responses reuse their buffers, whose sizes are multiples of this. Each newly allocated buffer
  * brings the next full garbage collection closer.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Copies a well-formed text, because a substring keeps its whole source in memory. `structuredClone` does not work for this:
- * Node.js 24 returns the same string.
+ * it returns the same string.
  */
 export const copyOf = (text: string): string => Buffer.from(text).toString();
 

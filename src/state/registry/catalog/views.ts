@@ -60,7 +60,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     revision,
     lease_id: leaseId,
   };
-  // The optional fields are assigned, because Node.js 20 takes microseconds for each field that follows a spread.
+  // The optional fields are assigned, because an object with fields after a spread takes many times as long to build.
   if (maintenance) Object.assign(record, shownOf(maintenance));
   if (isInMaintenance(instance)) record.maintenance = true;
   const isUsual = isPlain(registration);

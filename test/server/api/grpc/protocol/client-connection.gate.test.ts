@@ -219,7 +219,7 @@ test('requests for unknown methods are counted while the client reads no respons
   );
   await socket.receive(opening);
   for (let at = 0; at < requests.length; at += 100) await socket.receive(Buffer.concat(requests.slice(at, at + 100)));
-  // Node.js 22 and later put more of them into the socket.
+  // The socket has taken some of the responses.
   expect(memory.bytes).toBeGreaterThan(1_500_000);
   socket.destroy();
   await new Promise(setImmediate);
