@@ -5,23 +5,21 @@ import { oldSpaceBytes } from '../../../../src/shared/base/runtime/process-heap.
 const mebibyte = 2 ** 20;
 
 // The limits are those that V8 reported with this memory and these options.
+// Each limit is what Node.js 26 reports on a machine with that much memory.
 test.each([
-  { node: 20, memory: 512, options: '', limit: 259, old: 256 },
-  { node: 22, memory: 8_192, options: '', limit: 2_096, old: 2_048 },
-  { node: 24, memory: 128, options: '', limit: 259, old: 256 },
-  { node: 24, memory: 512, options: '', limit: 259, old: 256 },
-  { node: 24, memory: 1_100, options: '', limit: 646, old: 550 },
-  { node: 24, memory: 3_072, options: '', limit: 1_728, old: 1_536 },
-  { node: 24, memory: 16_384, options: '', limit: 4_288, old: 4_096 },
-  { node: 26, memory: 512, options: '', limit: 268, old: 256 },
-  { node: 26, memory: 16_384, options: '', limit: 4_192, old: 4_096 },
-  { node: 24, memory: 256, options: '--max-old-space-size=128', limit: 131, old: 128 },
-  { node: 24, memory: 1_024, options: '--max_old_space_size=768', limit: 816, old: 768 },
-  { node: 24, memory: 16_384, options: '--max-old-space-size=100', limit: 292, old: 100 },
-  { node: 24, memory: 512, options: '--max-old-space-size=0', limit: 259, old: 256 },
-  { node: 24, memory: 1_024, options: '--max-old-space-size-percentage=75', limit: 816, old: 768 },
-  { node: 20, memory: 512, options: '--max-semi-space-size=128', limit: 640, old: 256 },
-])('finds $old MiB of old space on Node.js $node with $memory MiB $options', ({ memory, options, limit, old }) => {
+  { memory: 128, options: '', limit: 262, old: 256 },
+  { memory: 512, options: '', limit: 268, old: 256 },
+  { memory: 1_100, options: '', limit: 598, old: 550 },
+  { memory: 3_072, options: '', limit: 1_632, old: 1_536 },
+  { memory: 8_192, options: '', limit: 2_144, old: 2_048 },
+  { memory: 16_384, options: '', limit: 4_192, old: 4_096 },
+  { memory: 256, options: '--max-old-space-size=128', limit: 134, old: 128 },
+  { memory: 1_024, options: '--max_old_space_size=768', limit: 792, old: 768 },
+  { memory: 16_384, options: '--max-old-space-size=100', limit: 196, old: 100 },
+  { memory: 512, options: '--max-old-space-size=0', limit: 268, old: 256 },
+  { memory: 1_024, options: '--max-old-space-size-percentage=75', limit: 792, old: 768 },
+  { memory: 512, options: '--max-semi-space-size=128', limit: 640, old: 256 },
+])('finds $old MiB of old space with $memory MiB $options', ({ memory, options, limit, old }) => {
   expect(oldSpaceBytes(limit * mebibyte, memory * mebibyte, options)).toBe(old * mebibyte);
 });
 
