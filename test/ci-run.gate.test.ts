@@ -85,7 +85,8 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
     'apt-get install',
     'npm ci',
-    'micromamba',
+    'consul',
+    'python=3.9',
     '-m venv',
     'requirements.txt',
     'tsc',
