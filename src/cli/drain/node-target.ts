@@ -95,7 +95,7 @@ export class NodeTarget implements RestartTarget {
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
     if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request, this.#restart);
-    await guardPods(client, this.#node, request, this.#restart);
+    await guardPods(this.#node, this.#restart);
     const records = await this.#read();
     if (this.#claim === 'nothing') this.#before = records;
     this.#minimumGaps = await this.#purposes.guardTurn(records);
@@ -178,8 +178,8 @@ export class NodeTarget implements RestartTarget {
 
   async confirmTurn(): Promise<void> {
     await this.#purposes.guardCommand(await this.#read());
-    const { client, request } = this.#restart;
-    await guardPods(client, this.#node, request, this.#restart);
+    await guardPods(this.#node, this.#restart);
+    const { request } = this.#restart;
     if (!request.force && this.#before.some(({ draining }) => draining)) await this.run.confirm(request.min_up);
   }
 

@@ -52,6 +52,19 @@ export async function readRecentRemovals(name: string, context: TargetContext): 
   return removals.filter(({ at }) => context.wallMs() - Date.parse(at) < defaultDueMs);
 }
 
+/** Returns the changes that have recently begun or ended a drain in a service, with the newest first. */
+export async function readDrainChanges(
+  name: string,
+  withinMs: number,
+  { client, wallMs, stopped: signal }: TargetContext,
+): Promise<readonly PastChange[]> {
+  const since = new Date(wallMs() - withinMs).toISOString();
+  const changes = await client
+    .history({ services: [name], types: ['updated'], since, limit: 1_000 }, { signal })
+    .then((page) => page.changes, unlessUnreadable);
+  return changes.filter(({ record }) => record.changed?.includes('draining'));
+}
+
 /** Returns the vacancies of the removed instances that have failed or left in a restart, and that nothing has replaced. */
 function listLosses(verdicts: readonly EnvironmentVerdict[]): readonly VacancyGroup[] {
   // An instance that leaves during any other drain leaves a planned vacancy.
@@ -157,13 +170,8 @@ export class ServiceReport {
 
   /** Returns the changes that have ended drains, oldest first. */
   async returns(): Promise<readonly PastChange[]> {
-    const { client, wallMs, stopped: signal } = this.#context;
-    const since = new Date(wallMs() - restartedMs).toISOString();
-    const changes = await client
-      .history({ services: [this.#name], types: ['updated'], since, limit: 1_000 }, { signal })
-      .then((page) => page.changes, unlessUnreadable);
-    const returns = changes.filter(({ record }) => !record.draining && record.changed?.includes('draining'));
-    return returns.toReversed();
+    const changes = await readDrainChanges(this.#name, restartedMs, this.#context);
+    return changes.filter(({ record }) => !record.draining).toReversed();
   }
 
   /** Returns the name of an instance that a restart has left drained, even if that instance is no longer listed. */

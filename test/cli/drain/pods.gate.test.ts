@@ -36,13 +36,19 @@ async function start(...pods: readonly Pod[]) {
     ...pod(`web-${at}`, `198.51.100.${at + 1}`, conditions),
     nodeName,
   }));
-  const exported = { service: service('web', {}), slices: [slice('a', endpoints)] };
-  holder.set(exportedInstances('k8s', 'web', [exported]).instances);
-  await expect.poll(() => client.list({ services: ['web'] }), { timeout: patienceMs }).toHaveLength(pods.length);
+  const keepPods = async (count: number) => {
+    const exported = { service: service('web', {}), slices: [slice('a', endpoints.slice(0, count))] };
+    holder.set(exportedInstances('k8s', 'web', [exported]).instances);
+    await expect.poll(() => client.list({ services: ['web'] }), { timeout: patienceMs }).toHaveLength(count);
+  };
+  await keepPods(pods.length);
   const ports = { refuses: async () => false, answers: async () => true };
   const context = { client, facilities: new ManualTime(), stayUpMs: 0, wallMs: Date.now, ...ports };
   return {
     client,
+    registry,
+    holder,
+    keepPods,
     restartOf: (node: string, request = {}) =>
       new NodeTarget(node, { ...context, request, undoLine: () => '', report() {} }),
     drain: (...words: string[]) => run(['drain', '--url', registry.url, '--node', ...words]),
@@ -97,9 +103,36 @@ test('a node loses its turn if the node of the other pod has been drained meanwh
   await expect(restart.confirmTurn()).rejects.toMatchObject(refusal);
 });
 
-test('a plain drain of a node keeps only a stated minimum of pods', async () => {
+test('a node waits while the other pod has stopped with a drained node', async () => {
+  const { restartOf, keepPods } = await start(['h1'], ['h2']);
+  await restartOf('H2').drain();
+  await keepPods(1);
+  await expect(restartOf('H1').drain()).rejects.toMatchObject(refusal);
+});
+
+test('an only pod does not wait for the node from which it was evicted before the drain', async () => {
+  const { restartOf, keepPods } = await start(['h1'], ['h2']);
+  await keepPods(1);
+  await restartOf('H2').drain();
+  expect(await restartOf('H1').drain()).toBe('draining');
+});
+
+test('--min-up does not apply to pods', async () => {
+  const { restartOf } = await start(['h1'], ['h2']);
+  expect(await restartOf('H2', { min_up: 2 }).drain()).toBe('draining');
+  await expect(restartOf('H1', { min_up: 2 }).drain()).rejects.toMatchObject(refusal);
+});
+
+test('plain drains of all nodes pass, because the pods keep their traffic', async () => {
   const { drain } = await start(['h1'], ['h2']);
-  expect(await drain('H2', '--min-up', '1')).toMatchObject({ code: 0 });
-  expect(await drain('H1', '--min-up', '1')).toMatchObject({ code: 9, err: refusal.message });
-  expect(await drain('H1')).toMatchObject({ code: 0 });
+  const results = await Promise.all(['H1', 'H2'].map((node) => drain(node, '--min-up', '1')));
+  expect(results).toMatchObject([{ code: 0 }, { code: 0 }]);
+});
+
+test('a refusal names the sync while it is silent', async () => {
+  const { restartOf, holder, registry, client } = await start(['h1'], ['h2']);
+  await holder.stop();
+  await registry.advance(11 * 60_000);
+  await expect.poll(() => client.list({ services: ['web'], status: 'unknown' })).toHaveLength(2);
+  await expect(restartOf('H1').drain()).rejects.toThrow('The source k8s has not confirmed the pods of this service.');
 });
