@@ -10,7 +10,9 @@ import { agentService, nodeKey, nodeNameOf } from '../../shared/replicated/nodes
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord, MaintenanceUpdate } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { countWithout, hasRoom } from './caller-guard.ts';
 import { FollowedProcess, type FoundProcess, type Look } from './followed-process.ts';
+import { HeldBack } from './held-back.ts';
 import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
 import { findPeers, judgeMinimum } from './minimum.ts';
 import type { DrainContext } from './progress.ts';
@@ -296,10 +298,18 @@ export class InstanceTarget implements RestartTarget {
     const { request } = this.#restart;
     const seen = await this.#readingOf(await this.#process.find());
     if (seen) await this.#purpose.guardCommand(seen);
+    if (seen) this.#refuseIfReturned(seen);
     if (tookOutOfUse(this.#state.claim) || request.force) return;
     // If all instances have expired, the registry no longer knows their minimum.
     const known = this.#latest && statedMinimumOf([this.#latest], this.#latest, request);
     await this.run.confirm(known ? Math.max(known, seen?.minUpOfRequest ?? 0) : seen?.minUpOfRequest);
+  }
+
+  /** The implied minimum is waived for a process that has ended. That gives no right to stop a process that has started since. */
+  #refuseIfReturned(seen: TargetReading): void {
+    if (this.#state.claim !== 'failed' || this.#minUpOfRequest !== 0 || seen.minUpOfRequest === 0) return;
+    const count = countWithout(seen, [], seen.minUp);
+    if (!hasRoom(count)) throw new HeldBack(count, `${this.label} has opened its port again, and may recover.`);
   }
 
   /** Such an id may also be a peer behind a load balancer, so the run must not drain it. A heartbeat would show that. */
