@@ -65,7 +65,8 @@ export class Machine {
     };
   }
 
-  spawn(): ClientProcess {
+  /** @param Client is `CommandClient` for the commands of operators, which see all environments */
+  spawn(Client = ManifestClient): ClientProcess {
     const { world, members } = this.#fleet;
     const process = new SimulatedProcess(
       this.name,
@@ -79,7 +80,7 @@ export class Machine {
     const after = (delayMs: number, work: () => void) => process.clock.after(Math.ceil(delayMs), work);
     const facilities = { ...process.clock, after, random: () => this.#random.fraction() };
     const transport = new LinkTransport(process, this.#link, members.hosts);
-    return { process, client: new ManifestClient(transport, members.ids, { environment: facilities }) };
+    return { process, client: new Client(transport, members.ids, { environment: facilities }) };
   }
 
   /** A container without a restart policy stays down after a boot. */

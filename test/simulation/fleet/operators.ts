@@ -2,6 +2,7 @@ import { drainInstance, InstanceTarget } from '../../../src/cli/drain/instance-t
 import { NodeTarget } from '../../../src/cli/drain/node-target.ts';
 import { restart } from '../../../src/cli/drain/restart.ts';
 import { hasCode, type RestartTarget } from '../../../src/cli/drain/target.ts';
+import { CommandClient } from '../../../src/cli/options/command-client.ts';
 import { CommandEnded, CommandError } from '../../../src/cli/terminal/exit-codes.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
 import { type Endpoint, endpointText } from '../../../src/shared/replicated/endpoints.ts';
@@ -85,7 +86,7 @@ export class Operators {
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
-    this.#client = fleet.desk.spawn().client;
+    this.#client = fleet.desk.spawn(CommandClient).client;
   }
 
   /** Runs `drain NAME ID`, and later `drain --undo`. */
@@ -142,13 +143,13 @@ export class Operators {
 
   #restart(unit: Unit, program: Program, habits: Habits): Promise<Outcome[]> {
     const { machine, place, key } = unit;
-    const run = (shell = machine.spawn()) =>
+    const run = (shell = machine.spawn(CommandClient)) =>
       this.#runDrain(shell, key, [place], habits, async (failing) => {
         if (habits.installMs > 0) await this.#fleet.sleep(habits.installMs);
         this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs }, failing);
         return unit.restart(program);
       });
-    const shell = machine.spawn();
+    const shell = machine.spawn(CommandClient);
     const interrupted = this.#fleet.sleep(habits.interruptMs).then(() => {
       shell.process.kill();
       return { hasFailed: false };
@@ -169,7 +170,7 @@ export class Operators {
     const { desk, world } = this.#fleet;
     const places = machine.units.map(({ place }) => place);
     await this.#runDrain(
-      (programs.size > 0 ? machine : desk).spawn(),
+      (programs.size > 0 ? machine : desk).spawn(CommandClient),
       { node: machine.name },
       places,
       habits,
