@@ -271,6 +271,16 @@ describe('the import', () => {
     expect(endpointsOf(records, importing)).toEqual(numbers.map((number) => `http 192.0.2.${number} 1 ready`));
   });
 
+  test('says why the label production imports nothing from a production without labels', () => {
+    const importing = service('db', { ...label, 'chora-manifest/environment': 'production' });
+    const unlabelled = record('a', '192.0.2.1:1');
+    const labelled = record('b', '192.0.2.2:1', { metadata: { environment: 'production' } });
+    expect(importedSlices('k1', importing, [unlabelled]).problems).toEqual([
+      expect.stringContaining('Remove the label, or register the instances in production.'),
+    ]);
+    expect(importedSlices('k1', importing, [unlabelled, labelled]).problems).toEqual([]);
+  });
+
   test.each([
     [undefined, 'production'],
     ['pr-12-on-staging', 'pr-12-on-staging'],
