@@ -18,6 +18,7 @@ import {
   sharedKey,
   stepsOf,
 } from '../../shared/model/selector/reach.ts';
+import { allDatacenters } from '../../shared/replicated/datacenters.ts';
 import { isPreview, standardEnvironments } from '../../shared/replicated/environment-names.ts';
 import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
@@ -63,10 +64,18 @@ class Fleet {
   readonly dependents = new Map<string, Set<Place>>();
   /** The environments that the instances on each host name. */
   readonly hosts = new Map<string | undefined, Set<Place>>();
+  /** The copies of each service from other regions, in the form of `Service.placed`. */
+  readonly copies = new Map<string, Map<string, Placed>>();
 
   add(record: InstanceRecord): void {
     const { name, consul_name: consulName = name, metadata, source, candidate, permanent } = record;
     if (name === membersService || standsForNodes(name)) return;
+    const placed = placedOf({ name, metadata }, record);
+    const key = Object.values(placed).join();
+    if (record.datacenter !== undefined) {
+      this.copies.getOrInsert(name, new Map()).set(key, placed);
+      return;
+    }
     const { environment, dependencies = [], tags = [] } = metadata;
     const service: Service = this.services.get(name) ?? {
       name,
@@ -77,8 +86,7 @@ class Fleet {
       unlabelled: [],
     };
     this.services.set(name, service);
-    const placed = placedOf({ name, metadata }, record);
-    service.placed.set(Object.values(placed).join(), placed);
+    service.placed.set(key, placed);
     service.size++;
     this.environments.add(environment ?? 'production');
     for (const each of dependencies) addTo(this.dependents, each, environment);
@@ -108,10 +116,10 @@ export async function upgradeChecks(asked: StatusView, api: ConsulApi): Promise<
   if (!awaitsUpgrade(asked)) return [];
   try {
     const fleet = new Fleet();
-    const { isFiltered } = await forEachInstance(asked, (record) => fleet.add(record));
+    const { isFiltered } = await forEachInstance(asked, (record) => fleet.add(record), allDatacenters);
     const hidden =
       'The token may read only some instances, so other callers can be affected. Use a token that may read all.';
-    const notes = isFiltered ? [warning(hidden)] : [];
+    const notes = [...compareRegions(fleet), ...(isFiltered ? [warning(hidden)] : [])];
     // Programs can have an environment that none of their instances names.
     const own = namedEnvironment();
     if (own && own !== 'production') fleet.environments.add(own);
@@ -204,11 +212,28 @@ function compare(fleet: Fleet, byDefault: Place): DoctorCheck[] {
     ];
     for (const effect of effects) if (effect) addTo(having, effect, service.name);
   }
-  return [...having.keys()].sort().map((effect) => {
-    const services = [...(having.get(effect) ?? [])].sort();
-    const rest = services.length > maxNamed ? ' With --json, this finding lists all its services.' : '';
-    return { ...warning(`${formatList(services, { most: maxNamed })}: ${effect}${rest}`), services };
+  return [...having.keys()].sort().map((effect) => warningAbout(having.get(effect) ?? [], effect));
+}
+
+function warningAbout(names: Iterable<string>, effect: string): DoctorCheck {
+  const services = [...names].sort();
+  const rest = services.length > maxNamed ? ' With --json, this finding lists all its services.' : '';
+  return { ...warning(`${formatList(services, { most: maxNamed })}: ${effect}${rest}`), services };
+}
+
+/** Finds the services of which a caller without an environment loses instances only in its lookups across regions. */
+function compareRegions({ services, copies }: Fleet): DoctorCheck[] {
+  const loses = (instances: readonly Placed[]): boolean => {
+    const [earlier, later] = [earlierReachOf('plain', instances), reachOf('plain', instances)];
+    return instances.some((each) => isWithin(earlier, each) && !isWithin(later, each));
+  };
+  const names = [...copies].flatMap(([name, copied]) => {
+    const local = [...(services.get(name)?.placed.values() ?? [])];
+    return !loses(local) && loses([...local, ...copied.values()]) ? name : [];
   });
+  const effect =
+    "Production runs in one region, and staging or development in another. After the upgrade, a caller without an environment gets only production when it reads other regions, as xDS, prepared queries and lookups of the nearest region do. So a caller outside production can move to another region's production. Set MANIFEST_ENVIRONMENT on that caller or on its agent, or name the environment in its lookup.";
+  return names.length > 0 ? [warningAbout(names, effect)] : [];
 }
 
 /** @param concernsNames is false if the members' default environment decides in DNS, xDS and Consul's API */

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { bundle } from '../../../scripts/bundle.ts';
 import type { DoctorCheck } from '../../../src/cli/cluster/checks.ts';
+import { ManifestClient } from '../../../src/client/index.ts';
 import { timeLimit } from '../../background/time-limit.ts';
 import { run } from '../../cli/command-line.ts';
 import { Cluster, patientRequests } from '../../harness/cluster.ts';
@@ -103,4 +104,23 @@ test('doctor considers the default environment, and says so while it cannot tell
   // Consul's API now omits an instance, which shows the default. That default shares `db`.
   await add('shop', production);
   expect(await findings()).toMatchObject([about(['shop'], /a client without an environment gets only production/)]);
+});
+
+test('doctor names the services whose production runs in another region than their staging', slow, async () => {
+  const { cluster, add, findings } = await startRelease();
+  using client = new ManifestClient(cluster.url(0), { timeoutMs: patienceMs });
+  const { sources } = client.calls;
+  const { lease_id } = await sources.open({ name: 'us', kind: 'manifest', holder_id: 'a'.repeat(16), remote: true });
+  const copy = async (name: string, metadata: object) => {
+    const put = [{ name, id: `us-${name}`, version: '1.0.0', interfaces: { REST: 'http://203.0.113.1' }, metadata }];
+    expect(await sources.change({ name: 'us', lease_id, in_sync: true, put })).toMatchObject({ refused: [] });
+  };
+  await Promise.all([add('lab', staging), copy('lab', staging), copy('mail', production)]);
+  expect(await findings()).toEqual([]);
+
+  const acrossRegions = /another region's production\. Set MANIFEST_ENVIRONMENT/;
+  await Promise.all([add('billing', staging), copy('billing', production), add('geo', staging), copy('geo', {})]);
+  expect(await findings()).toMatchObject([about(['billing', 'geo'], acrossRegions)]);
+  await Promise.all([add('shop', production), copy('shop', staging)]);
+  expect(await findings()).toMatchObject([about(['billing', 'geo', 'shop'], acrossRegions)]);
 });
