@@ -69,7 +69,7 @@ export async function writeRestore<T>(source: RestoreSource, dataDir: string, { 
 }
 
 const removalTitles: Readonly<Record<Removal['kind'], string>> = {
-  token: 'These tokens stay deleted',
+  token: 'These tokens were deleted later, or kept none of their rights, and are not restored',
   rights: 'These tokens keep their reduced rights',
   invitation: 'These invitations stay ended',
   drain: 'These drains stay ended',
