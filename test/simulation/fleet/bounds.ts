@@ -88,6 +88,17 @@ function visibleSinceMs(place: Place, beganMs: number): number {
   return sinceMs;
 }
 
+/**
+ * Returns whether the port of a dead container has opened again while its engine was silent, and the registry need not know
+ * more yet. Without the engine's check, a release that never becomes ready looks like a good one, which must get traffic.
+ */
+export function hasReopenedUnchecked(truth: Truth, place: Place, diedMs: number): boolean {
+  const hadAt = (atMs: number, kinds: readonly SpellKind[]) =>
+    place.since(atMs, kinds).some(({ fromMs, untilMs }) => fromMs <= atMs && atMs < untilMs);
+  const opensAt = (atMs: number) => atMs > diedMs && hadAt(atMs, ['engine']) && !hadAt(atMs, refusals);
+  return place.since(diedMs, refusals).some(({ untilMs }) => opensAt(untilMs)) && !isNoticed(truth, place, diedMs);
+}
+
 /** Returns whether the place's file says `status: passing`, and its agent may not have reported a first result yet. */
 export function isDeclaredPassing({ nowMs }: Truth, place: Place): boolean {
   if (place.installed.at(-1)?.program.firstStatus !== 'passing') return false;

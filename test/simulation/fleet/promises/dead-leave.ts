@@ -1,6 +1,6 @@
 /** Promise 1: the dead leave. */
 
-import { isDeclaredPassing, isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
+import { hasReopenedUnchecked, isDeclaredPassing, isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
 import type { Caller } from '../callers.ts';
 import type { Fleet } from '../fleet.ts';
 import { deaths } from '../truth.ts';
@@ -29,7 +29,7 @@ export class DeadLeave {
       const isGone = !choice.includes(address);
       const chooses = `${name} chooses ${place.label} at ${address}`;
       const diedMs = Math.min(leftMs, place.unbrokenSinceMs(deaths));
-      if (this.#left.get(address) === diedMs) {
+      if (this.#left.get(address) === diedMs && !hasReopenedUnchecked(truth, place, diedMs)) {
         story.expect('1-dead-returns', isGone, `${chooses} again, although it has not answered since`);
       } else if (isNoticed(truth, place, diedMs)) {
         const check = diedMs === leftMs ? '1-old-address-stays' : '1-dead-stays';
