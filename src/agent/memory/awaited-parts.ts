@@ -21,7 +21,7 @@ import { parseObject } from '../json.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';
 import type { Get } from './known-service.ts';
 import { type Answer, provisional, serviceOf } from './questions.ts';
-import { environmentOfRecord, isReached, type MembersChoice, readChoice } from './reached-parts.ts';
+import { environmentOfRecord, isReached, type MembersChoice, readChoice, withoutNeighbours } from './reached-parts.ts';
 import { trafficLookupOf } from './traffic-lookups.ts';
 
 /** The agent waits no longer than this, whatever the `unhealthy_after` of an instance is. */
@@ -88,7 +88,17 @@ export class AwaitedParts {
     const absent = await this.#absent(cut, target, lost, reader);
     // An instance that has returned since the first answer is neither in that answer nor silent.
     const fresh = (absent && (await reader.askAgain())) ?? first;
-    const freshParts = partsOf(target, fresh);
+    // The history must have the changes that the answer has missed since the cut began.
+    const missedFromWallMs = this.#wallMsAt(Math.max(cut.fromMs, old.confirmedAtMs));
+    const hasGap = absent === null || absent.beginsWallMs > missedFromWallMs;
+    // An answer from the disk can be older than the part of the cut that this process has seen.
+    const isComplete = !hasGap && Number.isFinite(old.confirmedAtMs);
+    const past = absent?.mentioned ?? [];
+    // The members choose another environment only after a change in a second one, which a complete history shows.
+    const isSameChoice = isComplete && new Set(past.map(environmentOfRecord)).size <= 1;
+    const choice = isSameChoice ? null : await this.#choice(target, reader);
+    const narrowed = (part: Part): Part => (choice ? withoutNeighbours(part, choice, past) : part);
+    const freshParts = partsOf(target, fresh).map(narrowed);
     const oldKeys = new Set(oldParts.map(({ key }) => key));
     const hasOnlyOthers = !freshParts.some(({ key }) => oldKeys.has(key));
     // Other instances have taken over, and a former primary must not appear beside its successor. But an instance that
@@ -97,18 +107,9 @@ export class AwaitedParts {
       return { answer: fresh, isAwaiting: false };
     const nowMs = this.#facilities.monotonicMs();
     const awaited = absent && awaitedOf(absent, freshParts).filter((record) => nowMs < awaitedUntilMs(cut, record));
-    // The history must have the changes that the answer has missed since the cut began.
-    const missedFromWallMs = this.#wallMsAt(Math.max(cut.fromMs, old.confirmedAtMs));
-    const hasGap = absent === null || absent.beginsWallMs > missedFromWallMs;
-    // An answer from the disk can be older than the part of the cut that this process has seen.
-    const isComplete = !hasGap && Number.isFinite(old.confirmedAtMs);
     const isKept = ({ isOf }: Part): boolean =>
       isComplete || absent?.mentioned.some(isOf) ? Boolean(awaited?.some(isOf)) : nowMs < agentsDueAtMs(cut);
-    const silent = lostOf(oldParts, freshParts).filter(isKept);
-    const past = absent?.mentioned ?? [];
-    // The members choose another environment only after a change in a second one, which a complete history shows.
-    const isSameChoice = isComplete && new Set(past.map(environmentOfRecord)).size <= 1;
-    const choice = silent.length === 0 || isSameChoice ? null : await this.#choice(target, reader);
+    const silent = lostOf(oldParts, freshParts).map(narrowed).filter(isKept);
     const kept = choice ? silent.filter((part) => isReached(part, choice, past)) : silent;
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
     const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);

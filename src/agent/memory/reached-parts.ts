@@ -6,6 +6,7 @@
 
 import type { WatchedRecord } from '../../shared/model/results.ts';
 import { environmentIn } from '../../shared/replicated/consul/meta.ts';
+import { endpointsOf } from '../../shared/replicated/endpoints.ts';
 import { allEnvironments } from '../../shared/replicated/environment-names.ts';
 import { readJson } from '../json.ts';
 import type { Part } from './answer-parts.ts';
@@ -35,6 +36,34 @@ export async function readChoice(lookup: TrafficLookup, get: Get, bufferBytes: n
   const entries = reply?.status === 200 && readJson(reply.body);
   if (!Array.isArray(entries)) return null;
   return { listed, reached: new Set(entries.map(({ Service }) => environmentIn(Service?.Meta ?? {}) ?? 'production')) };
+}
+
+/**
+ * An address in DNS has no port, so it also fits the instances of other environments on the same host. Returns a part that
+ * does not stand for those neighbours, because their changes say nothing about the caller's instance.
+ */
+export function withoutNeighbours(
+  part: Part,
+  { listed, reached }: MembersChoice,
+  past: readonly WatchedRecord[],
+): Part {
+  const present = new Set(listed.map(environmentOfRecord));
+  // If all instances of the caller have expired, its environment is one of those that have no instance.
+  const mayBeOwn = (record: WatchedRecord): boolean =>
+    reached.size > 0 ? reached.has(environmentOfRecord(record)) : !present.has(environmentOfRecord(record));
+  const own = [...listed, ...past].filter((record) => part.isOf(record) && mayBeOwn(record));
+  if (own.length === 0) return part;
+  // An instance that has moved to another environment, or that has taken over the port, is no neighbour.
+  const isOwn = (record: WatchedRecord): boolean =>
+    mayBeOwn(record) || own.some((each) => each.id === record.id || sharesEndpoint(each, record));
+  return { ...part, isOf: (record) => part.isOf(record) && isOwn(record) };
+}
+
+function sharesEndpoint(one: WatchedRecord, other: WatchedRecord): boolean {
+  const others = endpointsOf(other.interfaces);
+  return endpointsOf(one.interfaces).some(({ host, port }) =>
+    others.some((each) => each.host === host && each.port === port),
+  );
 }
 
 /** @param past what the history has of the instances, latest first, and with their states before each change */

@@ -1,5 +1,6 @@
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostEnvironment, LookupEnvironment } from '../../../src/agent/host-environment.ts';
+import { call } from '../../harness/rest.ts';
 import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, startForwarder } from '../forward/bench.ts';
@@ -99,6 +100,48 @@ test('after a cut, the agent does not keep a silent instance that has moved to s
   await agent.real.register('web', 'web-1', '10.0.0.1:80', { ...mortal, ...labelled('staging') });
   await agent.cutUntilExpiry(30_000);
   expect(await seenBy(agent)).toBe('2');
+});
+
+describe('after a cut, in DNS, an instance of staging on the same host', () => {
+  const silent = { permanent: false, ttl: { ...mortal.ttl, remove_after: 600 } };
+
+  test('does not end the wait for a silent instance that the history lacks', async () => {
+    const agent = await startRelayed();
+    const { registry } = agent.real.member;
+    await agent.real.register('web', 'web-1', '10.0.0.1:80', silent);
+    await agent.real.register('web', 'web-2', '10.0.0.1:81', labelled('staging'));
+    await seenBy(agent);
+    await agent.cutUntilExpiry(30_000);
+    await registry.deregister({ name: 'web', id: 'web-2' });
+    const readHistory = registry.history;
+    vi.spyOn(registry, 'history').mockImplementation((query, options) => readHistory({ ...query, limit: 1 }, options));
+    expect(await seenBy(agent)).toBe('1');
+    agent.time.nowMs += 15_000;
+    expect(await seenBy(agent)).toBe('');
+  });
+
+  test.each([
+    ['does not end the wait for an expired instance', 81, '1'],
+    ['ends the wait for an expired instance whose port it has taken', 80, ''],
+  ])('%s', async (_, port, expected) => {
+    const agent = await startRelayed();
+    await agent.real.register('web', 'web-1', '10.0.0.1:80', { ...mortal, ...labelled('production') });
+    expect(await seenBy(agent, 'production')).toBe('1');
+    await agent.cutUntilExpiry(30_000);
+    await agent.real.register('web', 'web-2', `10.0.0.1:${port}`, labelled('staging'));
+    expect(await seenBy(agent, 'production')).toBe(expected);
+  });
+
+  test('does not bring back a drained instance by its own silence', async () => {
+    const agent = await startRelayed();
+    await agent.real.register('web', 'web-1', '10.0.0.1:80');
+    await agent.real.register('web', 'web-2', '10.0.0.1:81', { ...silent, ...labelled('staging') });
+    await agent.real.register('web', 'web-3', '10.0.0.3:80');
+    expect(await seenBy(agent)).toBe('13');
+    await call(agent.real.url, 'PATCH', '/v1/services/web/web-1/maintenance', { draining: true });
+    await agent.cutUntilExpiry(30_000);
+    expect(await seenBy(agent)).toBe('3');
+  });
 });
 
 test("after a loss of data, production's return does not end the remembered answers of staging", async () => {

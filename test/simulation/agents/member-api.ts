@@ -1,5 +1,7 @@
 import type { Member } from '../../../src/member/member.ts';
 import type { Call } from '../../../src/server/api/call.ts';
+import { forms } from '../../../src/server/api/consul/forms.ts';
+import { viewOf } from '../../../src/server/api/consul/views.ts';
 import { respond } from '../../../src/server/api/dns/responder.ts';
 import { statusOf } from '../../../src/server/api/error-table.ts';
 import { confirmHosted } from '../../../src/server/api/nodes/confirm-hosted.ts';
@@ -70,10 +72,28 @@ function resultOf(member: Member, method: string, target: string, body: unknown)
     const query = { services: searchParams.getAll('service'), limit: Number(searchParams.get('limit')) };
     return registry.history(query, { consistency: 'stale' }).then(({ value }) => value);
   }
+  if (method === 'GET' && pathname.startsWith('/v1/services/') && id === 'instances') {
+    const filter = { include_environment: searchParams.get('include_environment') ?? undefined };
+    const read = registry.getInstances(name ?? '', filter, { consistency: 'stale' });
+    return Promise.resolve(read).then(({ value }) => value);
+  }
+  if (pathname.startsWith('/v1/health/service/')) return healthAt(member, id, searchParams.getAll('tag'), false);
   if (pathname.startsWith('/v1/agent/service/deregister/'))
     return agentOf(searchParams.get(hostedParameter) ?? '').deregister(id);
   if (method === 'DELETE') return registry.deregister({ name, id, reason: searchParams.get('reason') ?? undefined });
   throw new RegistryError('not_found', 'The simulated member has no such path.');
+}
+
+/** Returns the body of a member's response to a stale read of `/v1/health/service/NAME`. */
+export async function healthAt(
+  { registry }: Member,
+  name: string,
+  tags: string[],
+  isPassing: boolean,
+): Promise<Buffer> {
+  const view = viewOf(forms.health, { datacenter, name, tags, isPassing, filter: '', nodeMeta: [] });
+  const { value } = await registry.compat.listing({ of: 'service', name }, view, { consistency: 'stale' });
+  return value.body;
 }
 
 /** Returns a member's response to a DNS query. */

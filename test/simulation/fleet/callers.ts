@@ -3,13 +3,11 @@
 import dnsPacket from 'dns-packet';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { Member } from '../../../src/member/member.ts';
-import { forms } from '../../../src/server/api/consul/forms.ts';
-import { viewOf } from '../../../src/server/api/consul/views.ts';
 import { findingCandidates, type Group, grouping } from '../../../src/server/api/xds/groups.ts';
 import { matcherOfName, parseXdsName, type XdsName } from '../../../src/server/api/xds/names.ts';
 import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
-import { datacenter, resolveAt } from '../agents/member-api.ts';
+import { datacenter, healthAt, resolveAt } from '../agents/member-api.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';
 import type { Service } from './day.ts';
@@ -61,17 +59,9 @@ function addressesIn(response: Buffer | null, { port }: Service): Choice {
   return packet.answers?.flatMap((answer) => (answer.type === 'A' ? `${answer.data}:${port}` : []));
 }
 
-export async function passingAt({ registry }: Member, { name, environment }: Service): Promise<Choice> {
-  const view = viewOf(forms.health, {
-    datacenter,
-    name,
-    tags: environment ? [environment] : [],
-    isPassing: true,
-    filter: '',
-    nodeMeta: [],
-  });
-  const { value } = await registry.compat.listing({ of: 'service', name }, view, { consistency: 'stale' });
-  const entries: { Service: { Address: string; Port: number } }[] = JSON.parse(String(value.body));
+export async function passingAt(member: Member, { name, environment }: Service): Promise<Choice> {
+  const body = await healthAt(member, name, environment ? [environment] : [], true);
+  const entries: { Service: { Address: string; Port: number } }[] = JSON.parse(String(body));
   return entries.map(({ Service }) => `${Service.Address}:${Service.Port}`);
 }
 
