@@ -77,9 +77,14 @@ export function failedNodeOf(instance: Instance): string | undefined {
  */
 export function lastSignMsOf({ type, instance, atMs }: RegistryEvent): number {
   if (type === 'deregistered' || instance.registration.source) return atMs;
-  if (instance.checks) return unhealthySince(instance);
+  if (instance.checks && !hasOnlyRunOut(instance)) return unhealthySince(instance);
   const { lastHeartbeatMs, registration } = instance;
   return hasSentHeartbeat(instance) ? lastHeartbeatMs : lastHeartbeatMs + registration.ttl.heartbeat_interval * 1_000;
+}
+
+/** A `ttl` check runs out long after its process has ended, and the probes can pass at a successor in the meantime. */
+function hasOnlyRunOut(instance: Instance): boolean {
+  return !!instance.checks?.some(({ status }) => status === 'critical') && !lastFailedCheckOf(instance);
 }
 
 /**
@@ -95,11 +100,9 @@ export function unhealthySince({ lastHeartbeatMs, registration, checks }: Instan
 }
 
 /**
- * Returns whether an instance has sent a heartbeat since its registration. It is also true for permanent instances,
- * instances with checks and instances of a source.
+ * Returns whether an instance has sent a heartbeat since its registration. It is also true for permanent instances
+ * and instances of a source.
  */
 function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs, registration }: Instance): boolean {
-  return (
-    lastHeartbeatMs !== registeredAtMs || Boolean(registration.checks || registration.permanent || registration.source)
-  );
+  return lastHeartbeatMs !== registeredAtMs || Boolean(registration.permanent || registration.source);
 }
