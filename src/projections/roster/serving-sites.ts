@@ -1,3 +1,4 @@
+import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import { isServing } from '../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../shared/replicated/drains/addresses.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
@@ -15,16 +16,25 @@ interface Registered {
   readonly of: Occupant & { readonly registeredAtMs: number };
 }
 
+interface Serving extends Registered {
+  readonly versionHash: number;
+}
+
 /** Only the instances count that have registered at `fromMs` or later, or else at `untilMs` or earlier. */
 export interface TwinTimes {
   readonly fromMs: number;
   readonly untilMs?: number;
 }
 
+/** Selects the twins that count: by the time of their registration, or by having another version than this one. */
+export type TwinFilter = TwinTimes | { readonly exceptVersion: string };
+
 export const anyTime: TwinTimes = { fromMs: -Number.MAX_VALUE };
 
 const lateness = ({ of }: Registered): number => of.registeredAtMs;
 const earliness = ({ of }: Registered): number => -of.registeredAtMs;
+const greatestHash = ({ versionHash }: Serving): number => versionHash;
+const leastHash = ({ versionHash }: Serving): number => -versionHash;
 
 /** Returns whether the places have another id at the site of an occupant. */
 export function hasTwinIn<Item extends Registered>(places: Places<Item>, occupant: Occupant, times = anyTime): boolean {
@@ -37,7 +47,7 @@ export function hasTwinIn<Item extends Registered>(places: Places<Item>, occupan
 export class ServingSites {
   readonly #listed: () => Iterable<InstanceHeader>;
   /** The index is `null` until more than `maxScans` questions were asked. */
-  #index: Places<Registered> | null = null;
+  #index: Places<Serving> | null = null;
   #scans = 0;
   /** The owner notes here when it has asked last. */
   askedSecond = 0;
@@ -47,13 +57,16 @@ export class ServingSites {
     this.#listed = listed;
   }
 
-  hasOtherThan(occupant: Occupant, times = anyTime): boolean {
-    if (this.#scans++ < maxScans) return this.#scan(occupant, times);
-    return hasTwinIn(this.#index ?? this.#buildIndex(), occupant, times);
+  hasOtherThan(occupant: Occupant, filter: TwinFilter = anyTime): boolean {
+    if (this.#scans++ < maxScans) return this.#scan(occupant, filter);
+    const index = this.#index ?? this.#buildIndex();
+    if ('fromMs' in filter) return hasTwinIn(index, occupant, filter);
+    const hash = hashOfText(filter.exceptVersion);
+    return index.hasOtherThan(occupant, greatestHash, hash + 1) || index.hasOtherThan(occupant, leastHash, 1 - hash);
   }
 
   /** Parses only the addresses that contain the host of the site. */
-  #scan({ id, site = '' }: Occupant, { fromMs, untilMs = Number.NEGATIVE_INFINITY }: TwinTimes): boolean {
+  #scan({ id, site = '' }: Occupant, filter: TwinFilter): boolean {
     // A site that was replaced by its hash shows no host, and each address contains the empty text.
     const host = hostOfSite(site) ?? '';
     // Compiling a regular expression for each host would cost many times more than the scan of a small service.
@@ -61,13 +74,12 @@ export class ServingSites {
     for (const instance of this.#listed()) {
       const { registration } = instance;
       if (registration.id === id || registration.mayHaveAddressWith?.(pattern) === false) continue;
-      const counts = instance.registeredAtMs >= fromMs || instance.registeredAtMs <= untilMs;
-      if (isServing(instance) && counts && shortSite(siteOfHeader(instance)) === site) return true;
+      if (isServing(instance) && passes(instance, filter) && shortSite(siteOfHeader(instance)) === site) return true;
     }
     return false;
   }
 
-  #buildIndex(): Places<Registered> {
+  #buildIndex(): Places<Serving> {
     this.#index = new Places();
     for (const instance of this.#listed())
       if (isServing(instance)) this.set(instance, shortSite(siteOfHeader(instance)));
@@ -75,10 +87,16 @@ export class ServingSites {
   }
 
   /** @param site is `undefined` if the instance does not serve, or has no address */
-  set({ registration: { id }, registeredAtMs }: InstanceHeader, site: string | undefined): void {
+  set({ registration: { id, version }, registeredAtMs }: InstanceHeader, site: string | undefined): void {
     if (site === undefined) this.#index?.delete(id);
-    else this.#index?.set({ of: { id, site, registeredAtMs } });
+    else this.#index?.set({ of: { id, site, registeredAtMs }, versionHash: hashOfText(version) });
   }
+}
+
+/** The index can only search for numbers. A scan compares the hashes too, so that both always give the same result. */
+function passes({ registration, registeredAtMs }: InstanceHeader, filter: TwinFilter): boolean {
+  if (!('fromMs' in filter)) return hashOfText(registration.version) !== hashOfText(filter.exceptVersion);
+  return registeredAtMs >= filter.fromMs || registeredAtMs <= (filter.untilMs ?? Number.NEGATIVE_INFINITY);
 }
 
 /** A site is an environment, an address and perhaps a node, with spaces between them. */

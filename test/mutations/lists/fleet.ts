@@ -290,7 +290,7 @@ export const fleetMutations: readonly Mutation[] = [
     problem: null,
     title: 'The old registration of a restarted process counts towards the usual number',
     file: 'src/projections/roster/next.ts',
-    search: 'roster.failureSeries.length > 0 && hasTwin(roster, arrival)',
+    search: '!arrival.isAlive && hasTwin(roster, arrival)',
     replacement: 'false',
     caughtBy: [{ ...stories, named: 'old-id-passes-probe' }],
   },

@@ -43,6 +43,19 @@ test('clean stops are stated for an hour, and raise no alarm', () => {
   expect(stage.verdict().served_before).toBe(2);
 });
 
+test.each([
+  ['after', ['b', 'a']],
+  ['before', ['a', 'b']],
+])('a dead id that passes its probe %s a successor with a new version does not become usual', (_, order) => {
+  stage.start('web/a', { host: 'host-a', hasCheck: true });
+  stage.report('web/a', 'passing');
+  stage.wait(day);
+  stage.report('web/a', 'critical');
+  stage.start('web/b', { host: 'host-a', hasCheck: true, version: '2.0.0' });
+  for (const id of order) stage.report(`web/${id}`, 'passing');
+  expect(stage.state.rosters.of('web')).toMatchObject([{ serving: 2, usual: 1 }]);
+});
+
 test('the minimum outlives the last instance by seven days', () => {
   run('abc', { min_up: 2 });
   stop('abc');

@@ -33,6 +33,14 @@ test.each([
     expect(occupants.map((occupant) => sites.hasOtherThan(occupant))).toEqual([areTwins, areTwins]);
 });
 
+test('the first questions and the later ones find the same twins with another version', () => {
+  const { listed, occupants } = serviceAt(['http://10.0.0.1:80', 'http://10.0.0.1:80']);
+  const sites = new ServingSites(listed);
+  const others = Array.from({ length: 20 }, (_, minor) => `2.${minor}.0`);
+  const hasTwin = (exceptVersion: string) => sites.hasOtherThan(occupants[0] as Occupant, { exceptVersion });
+  for (const other of others) expect([registration('web', '1').version, other].map(hasTwin)).toEqual([false, true]);
+});
+
 test('one question parses no address of another host, and many questions parse each address once', () => {
   const { listed, occupants } = serviceAt(Array.from({ length: 50 }, (_, at) => `http://host-${100 + at}:80`));
   const parsed = vi.spyOn(PackedRegistration.prototype, 'locate');
