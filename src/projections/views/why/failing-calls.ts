@@ -1,6 +1,6 @@
 /** Explains failing calls to instances that serve. They have the same suspects as an outage, and the same search. */
 
-import type { FailingPeriod } from '../../../shared/model/causes/call-reports.ts';
+import type { FailingPeriod, StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { recordingMs, reportEveryMs } from '../../../shared/model/causes/call-reports.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { type InstanceHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
@@ -48,7 +48,9 @@ export async function findCausesOfCalls(
   const hasVersion = ({ registration }: InstanceHeader) =>
     registration.version === release?.instance.registration.version;
   const periods = new CallPast(sources, service, callReports).periods('instance');
-  const failing = [...instances.flatMap((id) => listedOf(id) ?? []), ...listFirstFailed(past, periods, sinceMs)];
+  const first = listFirstFailed(past, periods, sinceMs);
+  const unexplained = chain.length > 0 ? withoutOtherFailures(first, callReports, hasVersion) : first;
+  const failing = [...instances.flatMap((id) => listedOf(id) ?? []), ...unexplained.map(({ instance }) => instance)];
   const isLikely = failing.every(hasVersion) && !survivors.some(hasVersion);
   return { service, earliestMs: sinceMs, chain, earlier: search.earlier, release: isLikely ? release : undefined };
 }
@@ -59,15 +61,32 @@ function isOnStatedNode(instance: InstanceHeader | undefined, facts: readonly Fo
   return facts.some(({ kind, subject }) => kind === 'node' && subject === node);
 }
 
+interface FirstFailure extends Pick<FailingPeriod, 'failure'> {
+  readonly instance: InstanceHeader;
+}
+
 /** Returns the registrations whose failures began the alarm. Some of them may be gone. */
-function listFirstFailed(past: ServicePast, periods: readonly FailingPeriod[], sinceMs: number): InstanceHeader[] {
+function listFirstFailed(past: ServicePast, periods: readonly FailingPeriod[], sinceMs: number): FirstFailure[] {
   return periods
     .filter((period) => Math.abs(period.firstFailureMs - sinceMs) < nearMs)
-    .flatMap(
-      ({ lease_id }) =>
+    .flatMap(({ lease_id, failure }) => {
+      const instance =
         past.events.findLast(({ instance, atMs }) => instance.leaseId === lease_id && atMs <= sinceMs + recordingMs)
-          ?.instance ??
-        past.initial.find((each) => each.leaseId === lease_id) ??
-        [],
-    );
+          ?.instance ?? past.initial.find((each) => each.leaseId === lease_id);
+      return instance ? { instance, failure } : [];
+    });
+}
+
+/**
+ * A dependency can fail just as a bad release begins. If the new version has failed from the beginning, a failure of
+ * another version speaks against the release only if the new version fails in the same way.
+ */
+function withoutOtherFailures(
+  first: readonly FirstFailure[],
+  current: readonly StoredCallReport[],
+  hasVersion: (instance: InstanceHeader) => boolean,
+): readonly FirstFailure[] {
+  const ofRelease = first.filter(({ instance }) => hasVersion(instance));
+  const ways = new Set([...ofRelease, ...current].map(({ failure }) => failure));
+  return ofRelease.length > 0 ? first.filter(({ failure }) => ways.has(failure)) : first;
 }

@@ -113,6 +113,23 @@ describe('the beginning of an outage of calls', () => {
     expect(await why('pay')).not.toHaveProperty('cause');
   });
 
+  test.each([
+    ['in another way', '503', ['dependency', 'release']],
+    ['in the same way', '502', ['dependency']],
+  ] as const)('beside a failed dependency, suspects a release that fails %s: %s', async (_, failure, causes) => {
+    const deploy = (n: number, version: string) =>
+      world.start(`pay/pay-${n}`, { version, host: `10.0.1.${n}`, dependencies: ['cache'] });
+    world.start('cache/cache-1');
+    for (const n of [1, 2]) deploy(n, '1.0.0');
+    world.wait(3_700);
+    deploy(1, '2.0.0');
+    world.crash('cache/cache-1');
+    world.call({ shop: { 'pay-1': { failure }, 'pay-2': { failure: '502' } } });
+    deploy(2, '2.0.0');
+    world.call({ shop: { 'pay-1': { failure }, 'pay-2': { failure } } });
+    expect((await why('pay')).likely_causes).toEqual(causes);
+  });
+
   test('keeps the release before it in view after a second release', async () => {
     for (const version of ['2.0.0', '2.0.1']) {
       for (const n of [1, 2]) restart(n, { version });
