@@ -50,8 +50,11 @@ function findStarts(truth: Truth, place: Place): TrueChange[] {
 /** Returns whether the program that was installed at a time has surely registered before the next one was installed. */
 function hasRegistered(truth: Truth, place: Place, installedMs: number, nextMs = Infinity): boolean {
   const { health, unchanged } = place.service;
+  const starts = place.since(installedMs, ['starting', 'broken']).filter(({ fromMs }) => fromMs >= installedMs);
+  // If two restarts overlap, the second one can install its program beside a running process, and start none.
+  if (starts.length === 0 && !place.service.isHosted) return false;
   if (nextMs === Infinity && standingOf(truth, place) === 'serves' && unchanged !== 'none') return true;
-  const start = place.since(installedMs, ['starting', 'broken']).find(({ fromMs }) => fromMs === installedMs);
+  const start = starts.find(({ fromMs }) => fromMs === installedMs);
   // The sync copies a pod only when it is ready.
   if (!start || health === 'pods') return false;
   // An engine can lose its events, and its agent then finds a container only when it reads all of them.
