@@ -9,6 +9,7 @@ import { retryAfterSeconds, statusOf } from '../error-table.ts';
 import { pathParameter, queryOf } from '../http/requests.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';
+import { findReached, refusalOf } from '../traffic-lookup.ts';
 import { namePrefix, responseOf, type Server, serversByService } from './servers.ts';
 
 export const mcpRegistryPrefix = '/v0.1';
@@ -41,7 +42,10 @@ export const mcpRegistryRoutes: readonly ServedRoute[] = [
     const { version } = request.params as { readonly version: string };
     const server = (await readVersions(request)).find((each) => hasVersion(each, version));
     if (server) return responseOf(server);
-    throw new RegistryError('not_found', 'Server version not found. No instance of it is up. Use "latest".');
+    throw new RegistryError(
+      'not_found',
+      'Server version not found. No instance of it that you reach is up. Use "latest".',
+    );
   }),
   write('POST', '/publish'),
   write('PUT', versionPath),
@@ -80,7 +84,8 @@ async function readVersions(request: RestRequest): Promise<Server[]> {
     throw new RegistryError('not_found', 'Server not found. Use a name such as manifest%2Fmy-service.');
   }
   for await (const servers of serversByService(request.call, undefined, [service])) return servers;
-  const cause = `No instance of ${service} is up and has an HTTP address for MCP.`;
+  const refusal = refusalOf(await findReached(request.call, { name: service, filter: { interface: 'MCP' } }));
+  const cause = refusal ?? `No instance of ${service} that you reach is up and has an HTTP address for MCP.`;
   throw new RegistryError('not_found', `Server not found. ${cause} See /v1/services/${service}.`);
 }
 

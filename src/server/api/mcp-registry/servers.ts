@@ -2,6 +2,7 @@ import semver from 'semver';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { cursorAfter } from '../../../shared/model/queries/cursor.ts';
 import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
+import { reachedRecords } from '../../../shared/model/selector/reach.ts';
 import type { ListQuery } from '../../../shared/model/service.ts';
 import { never } from '../../../shared/model/traffic.ts';
 import { conditionOfRecord } from '../../../shared/replicated/conditions.ts';
@@ -46,7 +47,7 @@ export async function* serversByService(call: Call, from?: string, services?: st
     // The query has no filter for the status, because with a second filter each page would count all matches.
     const query: ListQuery = { interface: 'MCP', services, cursor, limit: maxLimit };
     const { instances, next } = (await call.run(operations.list, query)).value;
-    for (const server of instances.flatMap((record) => serverOf(record, updatedAt(record)))) {
+    for (const server of instances.filter(isReached).flatMap((record) => serverOf(record, updatedAt(record)))) {
       if (server.name !== name && versions.size > 0) {
         yield inOrder(versions);
         versions.clear();
@@ -58,6 +59,11 @@ export async function* serversByService(call: Call, from?: string, services?: st
     cursor = next;
   }
   if (versions.size > 0) yield inOrder(versions);
+}
+
+/** An editor calls the URL. A record names the claims on its service, so the choice needs no record of another page. */
+function isReached(record: InstanceRecord): boolean {
+  return reachedRecords([record], 'plain').length > 0;
 }
 
 function serverOf(record: InstanceRecord, updatedAt: string): Server | [] {
