@@ -11,11 +11,13 @@ const keptTimedEntries = maxTimedEntries * 0.8;
 export interface ClaimEntry {
   readonly service: string;
   readonly environment: Environment;
+  /** The peer region whose copies the entry is about. It replaces the environment as the key of the entry. */
+  readonly region?: string;
   /** The entry ends at this time on the wall clock of the log. */
   readonly untilMs?: number | undefined;
 }
 
-/** Holds at most one entry for each service and environment. No result depends on the order in which they were added. */
+/** Holds at most one entry for each service and key. No result depends on the order in which they were added. */
 export class ClaimTable<Entry extends ClaimEntry> {
   /** The sum of the hashes of all entries, modulo 2^32. */
   digest = 0;
@@ -25,7 +27,7 @@ export class ClaimTable<Entry extends ClaimEntry> {
   /** No entry ends before this time. */
   #dueMs = Number.POSITIVE_INFINITY;
 
-  /** The entries of each service that has any, by their environment. */
+  /** The entries of each service that has any, by their key. */
   get byService(): ReadonlyMap<string, ReadonlyMap<string, Entry>> {
     return this.#byService;
   }
@@ -34,8 +36,8 @@ export class ClaimTable<Entry extends ClaimEntry> {
     return this.#timed;
   }
 
-  get(service: string, environment: string): Entry | undefined {
-    return this.#byService.get(service)?.get(environment);
+  get(service: string, key: string): Entry | undefined {
+    return this.#byService.get(service)?.get(key);
   }
 
   entriesOf(service: string): Entry[] {
@@ -43,9 +45,9 @@ export class ClaimTable<Entry extends ClaimEntry> {
   }
 
   set(entry: Entry): void {
-    const { service, environment, untilMs } = entry;
-    this.delete(service, environment);
-    this.#byService.set(service, (this.#byService.get(service) ?? new Map()).set(environment, entry));
+    const { service, untilMs } = entry;
+    this.delete(service, keyOf(entry));
+    this.#byService.set(service, (this.#byService.get(service) ?? new Map()).set(keyOf(entry), entry));
     this.#count(entry, 1);
     if (untilMs === undefined) return;
     this.#timed.add(entry);
@@ -53,11 +55,11 @@ export class ClaimTable<Entry extends ClaimEntry> {
   }
 
   /** @returns whether there was such an entry */
-  delete(service: string, environment: string): boolean {
+  delete(service: string, key: string): boolean {
     const entries = this.#byService.get(service);
-    const entry = entries?.get(environment);
+    const entry = entries?.get(key);
     if (!entries || !entry) return false;
-    entries.delete(environment);
+    entries.delete(key);
     if (entries.size === 0) this.#byService.delete(service);
     this.#timed.delete(entry);
     this.#count(entry, -1);
@@ -80,15 +82,19 @@ export class ClaimTable<Entry extends ClaimEntry> {
     const isFull = timed.length > maxTimedEntries;
     if (isFull) timed.sort(latestFirst);
     const ended = timed.filter(({ untilMs = 0 }, at) => nowMs >= untilMs || (isFull && at >= keptTimedEntries));
-    for (const { service, environment } of ended) this.delete(service, environment);
+    for (const entry of ended) this.delete(entry.service, keyOf(entry));
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const { untilMs = 0 } of this.#timed) this.#dueMs = Math.min(this.#dueMs, untilMs);
     return ended;
   }
 }
 
+const keyOf = ({ region, environment }: ClaimEntry): string => region ?? environment;
+
 /** The names break ties, because the order in the table can differ between members. */
 function latestFirst(a: ClaimEntry, b: ClaimEntry): number {
-  const isBefore = a.service === b.service ? a.environment < b.environment : a.service < b.service;
+  const isBefore = a.service === b.service ? keyOf(a) < keyOf(b) : a.service < b.service;
   return (b.untilMs ?? 0) - (a.untilMs ?? 0) || (isBefore ? -1 : 1);
 }
+
+export const roundedUp = (timeMs: number, stepMs: number): number => Math.ceil(timeMs / stepMs) * stepMs;

@@ -5,7 +5,8 @@
  * - Production keeps its claim from the moment that `claim-rules.ts` names, for as long as it has a roster or an instance.
  *   If its last instance leaves no vacancy, the claim lasts at least as long as a vacancy would.
  * - A preview keeps its claim for an hour if its last instance has crashed or expired.
- * - `expect` with the number 0 ends either claim.
+ * - The production of a peer region keeps its claim by the rules in `copied-claims.ts`.
+ * - `expect` with the number 0 ends each of these claims.
  *
  * The file also notes each beginning and end of a claim that can change the result of a lookup. A service with only one
  * environment has no such change. Everything depends on the log alone, so all members agree.
@@ -21,10 +22,11 @@ import type { ListedService } from '../../state/registry/catalog/listed-service.
 import { isHealthyUnlabelled } from '../../state/registry/catalog/service-counts.ts';
 import type { ProjectionHost } from '../../state/registry/projection.ts';
 import { earnsClaim, hasEarnedClaim, isOfProduction } from './claim-rules.ts';
-import { ClaimTable } from './claim-table.ts';
+import { ClaimTable, roundedUp } from './claim-table.ts';
+import { CopiedClaims } from './copied-claims.ts';
 import { isLoss, isRemoval } from './observations.ts';
 import { lapseMs, memoryMs, type Roster } from './roster.ts';
-import { type ClaimChange, type ClaimLine, checkClaimLine, type KeptClaim } from './stored-claims.ts';
+import { type ClaimChange, type ClaimLine, type CopiedClaim, checkClaimLine, type KeptClaim } from './stored-claims.ts';
 
 /** A change is noted for this long. Consul's index falls by a few when an end is forgotten, so that takes longer. */
 const changeMemoryMs = 24 * lapseMs;
@@ -32,7 +34,7 @@ const productionEndMemoryMs = 52 * memoryMs;
 
 const none: readonly never[] = [];
 
-export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'ofPreviews' | 'changes' | 'takeChangedServices'>;
+export type ReadonlyClaims = Pick<KeptClaims, 'kept' | 'copied' | 'ofPreviews' | 'changes' | 'takeChangedServices'>;
 
 export class KeptClaims {
   readonly #kept = new ClaimTable<KeptClaim>();
@@ -40,6 +42,7 @@ export class KeptClaims {
   /** The claims that do not depend on a listed instance, by service and environment. */
   readonly kept = this.#kept.byService;
   readonly changes = this.#changes.byService;
+  readonly #copied: CopiedClaims;
   readonly #changedServices = new Set<string>();
   readonly #host: ProjectionHost;
   readonly #rostersOf: (service: string) => readonly Roster[];
@@ -49,6 +52,12 @@ export class KeptClaims {
   constructor(host: ProjectionHost, rostersOf: (service: string) => readonly Roster[]) {
     this.#host = host;
     this.#rostersOf = rostersOf;
+    this.#copied = new CopiedClaims(host.copies, (service) => this.#noteEnd(service, 'production'));
+  }
+
+  /** What is known of the production of the peer regions, by service and region. */
+  get copied(): ReadonlyMap<string, ReadonlyMap<string, CopiedClaim>> {
+    return this.#copied.table.byService;
   }
 
   /** The claims of the previews that have lost their last instance of a service. */
@@ -57,11 +66,11 @@ export class KeptClaims {
   }
 
   get digest(): number {
-    return this.#kept.digest + this.#changes.digest;
+    return this.#kept.digest + this.#changes.digest + this.#copied.table.digest;
   }
 
   get size(): number {
-    return this.#kept.size + this.#changes.size;
+    return this.#kept.size + this.#changes.size + this.#copied.table.size;
   }
 
   /** Returns the services whose claims may have changed since the last call. */
@@ -110,11 +119,17 @@ export class KeptClaims {
     return sizeOfGroup(listed, 'production') + sizeOfGroup(listed, 'unlabelled') > 0;
   }
 
-  /** Takes the event of a copy. A copy claims only while it is listed, and only for the lookups that read its region. */
+  /** Takes the event of a copy. A copy claims only for the lookups that read its region. */
   takeCopy(header: EventHeader): void {
+    if (this.#host.position.has.keptClaims) this.#copied.take(header);
     const { name, datacenter = '' } = header.instance.registration;
     for (const claimant of changedClaimants(header, this.#host.copies.of(datacenter)))
       if (this.#isListedOutside(name, claimant)) this.#changedServices.add(name);
+  }
+
+  /** Call this when the source of a peer region has been removed. */
+  endRegion(region: string): void {
+    this.#copied.endRegion(region);
   }
 
   #isKeptWithRoster(service: string): boolean {
@@ -132,14 +147,19 @@ export class KeptClaims {
     this.#latestStartMs = Math.max(this.#latestStartMs, earliestStartOf(claim));
   }
 
-  /** Ends a kept claim, if there is one. */
-  end(service: string, environment: Environment): void {
+  /** Ends the kept claims of an environment on a service, also those from peer regions. */
+  retire(service: string, environment: Environment): void {
+    this.#end(service, environment);
+    if (environment === 'production') this.#copied.retire(service);
+  }
+
+  #end(service: string, environment: Environment): void {
     if (this.#kept.delete(service, environment)) this.#noteEnd(service, environment);
   }
 
   /** Call this when production's roster of a service has nothing left to remember. */
   rosterEnded(service: string): void {
-    if (this.#isKeptWithRoster(service) && !this.#hasClaimingInstance(service)) this.end(service, 'production');
+    if (this.#isKeptWithRoster(service) && !this.#hasClaimingInstance(service)) this.#end(service, 'production');
   }
 
   /** Call this when the rosters of a service were replaced. A claim that has lost its roster in that way gets an hour. */
@@ -158,6 +178,7 @@ export class KeptClaims {
         if (earliestStartOf(claim) > latestMs) this.#keep(claim.service, claim.environment, nowMs + longestMsOf(claim));
     }
     if (this.#kept.isDue(nowMs)) for (const claim of this.#kept.takeEnded(nowMs)) this.#timeUp(claim);
+    this.#copied.pass(nowMs);
     if (this.#changes.isDue(nowMs)) this.#changes.takeEnded(nowMs);
   }
 
@@ -204,17 +225,17 @@ export class KeptClaims {
 
   /** The services that have a line. */
   services(): Set<string> {
-    return new Set([...this.kept.keys(), ...this.changes.keys()]);
+    return new Set([...this.kept.keys(), ...this.changes.keys(), ...this.copied.keys()]);
   }
 
   linesOf(service: string): ClaimLine[] {
-    return [...this.#kept.entriesOf(service), ...this.#changes.entriesOf(service)];
+    return [this.#kept, this.#changes, this.#copied.table].flatMap((table): ClaimLine[] => table.entriesOf(service));
   }
 
   /** Makes room for the lines of another member. */
   forget(service: string): void {
-    for (const { claim, environment } of this.linesOf(service))
-      (claim === 'kept' ? this.#kept : this.#changes).delete(service, environment);
+    for (const table of [this.#kept, this.#changes, this.#copied.table])
+      for (const key of [...(table.byService.get(service)?.keys() ?? none)]) table.delete(service, key);
     this.#changedServices.add(service);
   }
 
@@ -222,6 +243,7 @@ export class KeptClaims {
   restore(line: ClaimLine): void {
     checkClaimLine(line);
     if (line.claim === 'kept') this.#add(line);
+    else if (line.claim === 'copied') this.#copied.add(line);
     else this.#changes.set(line);
     this.#changedServices.add(line.service);
   }
@@ -266,5 +288,3 @@ function hasInstanceOutside(listed: ListedService | undefined, environment: Envi
   if (environment !== 'production') return listed.size > listed.sizeIn(environment);
   return listed.furtherEnvironments + listed.sizeIn('staging') + listed.sizeIn('development') > 0;
 }
-
-const roundedUp = (timeMs: number, stepMs: number): number => Math.ceil(timeMs / stepMs) * stepMs;

@@ -80,6 +80,10 @@ class RosterProjection extends Rosters implements Projection {
     this.#host.guard.run('roster', () => this.claims.takeCopy(header));
   }
 
+  endRegion(region: string): void {
+    this.#host.guard.run('roster', () => this.claims.endRegion(region));
+  }
+
   override expect(
     service: string,
     environment: Environment,
@@ -87,7 +91,7 @@ class RosterProjection extends Rosters implements Projection {
     now: Pick<RegistryEvent, 'atMs' | 'revision'>,
   ): void {
     super.expect(service, environment, count, now);
-    if (count === 0) this.#host.guard.run('roster', () => this.claims.end(service, environment));
+    if (count === 0) this.#host.guard.run('roster', () => this.claims.retire(service, environment));
   }
 
   override pass(nowMs: number): void {

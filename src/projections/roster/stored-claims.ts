@@ -20,7 +20,20 @@ export interface ClaimChange extends ClaimEntry {
   readonly ends: number;
 }
 
-export type ClaimLine = KeptClaim | ClaimChange;
+/** What the copies of one region have shown of its production. The entry has an end once production has no copy left. */
+export interface CopiedClaim extends ClaimEntry {
+  readonly claim: 'copied';
+  readonly region: string;
+  /** Whether production has earned a claim that outlasts its copies. */
+  readonly isKept: boolean;
+  readonly isLongRunning: boolean;
+  /** Production has run since this time at least. */
+  readonly sinceMs?: number | undefined;
+  /** Since when production has run beside staging or development. */
+  readonly besideSinceMs?: number | undefined;
+}
+
+export type ClaimLine = KeptClaim | ClaimChange | CopiedClaim;
 
 export function isClaimLine(line: ProjectionLine): line is ClaimLine {
   return 'claim' in line;
@@ -28,8 +41,12 @@ export function isClaimLine(line: ProjectionLine): line is ClaimLine {
 
 /** @throws Error if a stored line is invalid */
 export function checkClaimLine(line: ClaimLine): void {
-  const numbers =
-    line.claim === 'kept' ? [line.untilMs ?? 0] : [line.untilMs, line.revision, line.endedAfter, line.ends];
-  if (!isEnvironment(line.environment) || !numbers.every(Number.isSafeInteger))
+  if (!isEnvironment(line.environment) || !numbersOf(line).every(Number.isSafeInteger))
     throw new Error('A stored claim has an invalid environment, time or revision.');
+}
+
+function numbersOf(line: ClaimLine): readonly (number | undefined)[] {
+  if (line.claim === 'kept') return [line.untilMs ?? 0];
+  if (line.claim === 'copied') return [line.untilMs ?? 0, line.sinceMs ?? 0, line.besideSinceMs ?? 0];
+  return [line.untilMs, line.revision, line.endedAfter, line.ends];
 }

@@ -93,7 +93,7 @@ export class CommandExecutor<Reader = unknown> {
   readonly elections: Elections;
   readonly sources: SourceTable;
   readonly routine: RoutineChanges;
-  readonly copies: Copies = new Copies(this);
+  readonly copies: Copies = new Copies(this, (region) => this.projection.endRegion(region));
   /** Catches the errors of the projection and the journals. */
   readonly guard = new ReportGuard();
   /** Only reports and lookups read the projection. No result of a command may depend on it. */
@@ -292,6 +292,8 @@ export class CommandExecutor<Reader = unknown> {
   *#alignRosters(command: AlignRostersCommand): Sliced<CommandResult> {
     const { revision, atMs } = command;
     const isUnchanged = (name: string): boolean => {
+      // The claims on a service also follow its copies.
+      if (this.has.keptClaims && this.copies.lastChange(name) > revision) return false;
       const listed = this.#catalog.service(name);
       if (listed) return (this.changes?.ofService(name, listed.revision) ?? this.revision) <= revision;
       return !this.projection.hasChangedAfter(name, revision);

@@ -30,6 +30,8 @@ export interface Projection {
   take(event: RegistryEvent, header: EventHeader): void;
   /** Takes the event of a copy from a peer region. */
   takeCopy(header: EventHeader): void;
+  /** Takes the removal of a peer region's source, after the events of its copies. */
+  endRegion(region: string): void;
   /** Takes the number of instances that an operator expects. */
   expect(service: string, environment: Environment, count: number, now: Pick<RegistryEvent, 'atMs' | 'revision'>): void;
 

@@ -37,12 +37,15 @@ interface Revisions {
  */
 export class Copies {
   readonly #revisions: Revisions;
+  readonly #deleted: (name: string) => void;
   readonly #catalogs = new Map<string, Catalog>();
   /** This is `null` until the first change of a copy, so that the snapshots of other clusters have no field for it. */
   #changes: LastChanges | null = null;
 
-  constructor(revisions: Revisions) {
+  /** @param deleted is called when the catalog of a region has been deleted */
+  constructor(revisions: Revisions, deleted: (name: string) => void) {
     this.#revisions = revisions;
+    this.#deleted = deleted;
   }
 
   /** Returns the copies from one region, or `undefined` if no remote source has that name. */
@@ -109,7 +112,7 @@ export class Copies {
   }
 
   delete(name: string): void {
-    this.#catalogs.delete(name);
+    if (this.#catalogs.delete(name)) this.#deleted(name);
   }
 
   /** Notes the event of a copy, after its catalog has got the change. */

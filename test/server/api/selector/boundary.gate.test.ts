@@ -238,6 +238,31 @@ test('the nearest region is chosen among the instances that the caller reaches',
   }
 });
 
+test("an outage of a peer region's production moves no calls to its staging", async () => {
+  const regions = new TestRegions(apis.secured.member.sources);
+  const [live, ofStaging] = [instanceOf([41, 'remote', 'production']), instanceOf([42, 'remote', 'staging'])];
+  async function expectFromPeer(numbers: readonly number[], headers?: Headers): Promise<void> {
+    for (const datacenter of ['nearest', 'ap', '*'])
+      for (const url of [apis.url, apis.gateway])
+        expect(await numbersAt(url, `services/remote?datacenter=${datacenter}`, headers), datacenter).toEqual(numbers);
+    for (const path of ['health/service/remote?dc=ap', 'query/remote/execute'])
+      expect(await numbersAt(apis.url, path, headers), path).toEqual(numbers);
+    for (const name of ['remote.query.manifest', 'remote.service.ap.manifest'])
+      expect(await askDns(apis.url, name, headers), name).toEqual(numbers);
+    const session = connect(`http://${apis.grpcAddress}`);
+    onTestFinished(() => destroySession(session));
+    const { resources } = await new RawXdsStream(session, {}, headers).ask('assignment', ['remote']).next();
+    expect(numbersIn(resources), 'xDS').toEqual(numbers);
+  }
+  await regions.set('ap', [live, ofStaging] as never);
+  await expectFromPeer([41]);
+  await regions.set('ap', [ofStaging] as never);
+  await expectFromPeer([]);
+  await expectFromPeer([42], on('staging'));
+  await apis.registry.expect({ name: 'remote', count: 0 });
+  await expectFromPeer([42]);
+});
+
 test('REST and MCP explain a refusal', async () => {
   const text = expect.stringMatching(/'db' has instances in production, but a caller in staging .*manifest_shared/);
   for (const url of [apis.url, apis.gateway]) {
