@@ -1,3 +1,4 @@
+import { environmentOfReport } from '../options/command-environment.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
 import { type CommandIo, hint } from '../terminal/command-io.ts';
 import type { CommandWithHelp } from '../terminal/help.ts';
@@ -15,10 +16,11 @@ In the configuration of an agent:
   {"mcpServers":{"manifest":{"command":"chora-manifest","args":["mcp"]}}}
 `)
     .action(async (flags: AddressFlags) => {
+      const environment = environmentOfReport(undefined);
       const client = await lastingClientFor(flags);
       const { serveAgent } = await import('../../server/api/mcp/stdio.ts');
       hint(io, 'An agent starts this command: see --help. Press Ctrl+D to end it.\n');
-      await serveAgent(client.calls, ({ message }) => io.writeError(`warning: ${message}\n`));
+      await serveAgent(client.calls, environment, ({ message }) => io.writeError(`warning: ${message}\n`));
       client.calls.close();
     });
 }

@@ -247,6 +247,7 @@ function metadataOf({ requestId, idempotencyKey, authToken, source, visibility }
   if (idempotencyKey !== undefined) metadata.set('idempotency-key', idempotencyKey);
   if (source) metadata.set('x-forwarded-for', `${source.isProxy ? 'unknown, ' : ''}${source.address}`);
   if (visibility?.ofAgent) metadata.set('x-manifest-environment', visibility.ofAgent);
+  if (visibility?.ofAgent && visibility.isOwnSetting) metadata.set('x-manifest-own-environment', visibility.ofAgent);
   if (authToken !== undefined) metadata.set('authorization', `Bearer ${authToken}`);
   return metadata;
 }

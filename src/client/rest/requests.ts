@@ -1,7 +1,7 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentMap } from '../../shared/base/recent-map.ts';
 import { datesAdvice } from '../../shared/base/trust.ts';
-import type { CallOptions } from '../../shared/model/service.ts';
+import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import { untrustedCodes } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
@@ -34,7 +34,7 @@ export interface RestResponse {
   readonly body: unknown;
 }
 
-export interface FetchOptions extends CallOptions {
+export interface FetchOptions extends CallOptions, Pick<ServedOptions, 'visibility'> {
   readonly ca?: CaSource;
   /** The default is `fetch`. A request that must trust `ca` always uses `node:https`. */
   readonly httpClient?: HttpClient | undefined;
@@ -173,7 +173,7 @@ async function askForTls(
 function sendNow(
   url: string,
   { method, path, query, body, json = JSON.stringify(body), headers }: OutgoingRequest,
-  { requestId, idempotencyKey, authToken, ca, httpClient = withFetch }: FetchOptions,
+  { requestId, idempotencyKey, authToken, visibility, ca, httpClient = withFetch }: FetchOptions,
   signal: AbortSignal,
 ): Promise<HttpResponse> {
   const queryText = query?.toString() ?? '';
@@ -187,6 +187,9 @@ function sendNow(
       ...(requestId === undefined ? {} : { 'x-request-id': requestId }),
       ...(idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey }),
       ...(authToken === undefined ? {} : { authorization: `Bearer ${authToken}` }),
+      // This header also keeps a host agent from using the answers that it remembers for the environment of its host.
+      ...(visibility?.ofAgent && { 'x-manifest-environment': visibility.ofAgent }),
+      ...(visibility?.ofAgent && visibility.isOwnSetting && { 'x-manifest-own-environment': visibility.ofAgent }),
       ...headers,
     },
     ...(json === undefined ? {} : { body: json }),

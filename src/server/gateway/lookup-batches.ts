@@ -58,7 +58,8 @@ export class LookupBatches {
   }
 
   #lineOf({ authToken, consistency, visibility }: ServedOptions): Line {
-    const id = `${consistency === 'stale'} ${visibility?.ofAgent}${authToken === undefined ? '' : ` ${authToken}`}`;
+    const caller = `${visibility?.ofAgent} ${visibility?.isOwnSetting}`;
+    const id = `${consistency === 'stale'} ${caller}${authToken === undefined ? '' : ` ${authToken}`}`;
     let line = this.#lines.get(id);
     if (!line) {
       line = {

@@ -3,8 +3,9 @@ import type { Server } from '@modelcontextprotocol/server';
 import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import { isBeyondReadLimit } from '../../../shared/model/access/limited-reads.ts';
-import type { ClusterService, RegistryService } from '../../../shared/model/service.ts';
+import type { ClusterService, RegistryService, ServedOptions } from '../../../shared/model/service.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Environment } from '../../../shared/replicated/records.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import type { McpReader } from './reader.ts';
 import { ResourceUpdates, subscriptionIn, withServedResources } from './resources.ts';
@@ -15,8 +16,20 @@ type Client = RegistryService & ClusterService & Pick<Services, 'sources'>;
 /** The pause between two attempts while no member can begin the watch. */
 const retryMs = 1_000;
 
-/** Serves one agent on standard input and output, until its input ends. @param client fails over between members */
-export function serveAgent(client: Client, onerror: (error: Error) => void): Promise<void> {
+/** The options that tell a member who asks. */
+type Asking = Pick<ServedOptions, 'visibility'>;
+
+/**
+ * Serves one agent on standard input and output, until its input ends.
+ * @param client fails over between members
+ * @param environment the caller's own setting. Without it, the members use that of the token or the host agent
+ */
+export function serveAgent(
+  client: Client,
+  environment: Environment | undefined,
+  onerror: (error: Error) => void,
+): Promise<void> {
+  const asking: Asking = environment ? { visibility: { named: [], ofAgent: environment, isOwnSetting: true } } : {};
   const services = new Set<string>();
   let server: Server | undefined;
   const updates = new ResourceUpdates({ services, hasList: true }, async (uri) => {
@@ -24,7 +37,7 @@ export function serveAgent(client: Client, onerror: (error: Error) => void): Pro
   });
   const transport = new StdioServerTransport();
   const connect = ({ era }: Pick<McpPeer, 'era'>): Server => {
-    server = createServer((signal) => readerOf(client, signal), { era, canNotify: true });
+    server = createServer((signal) => readerOf(client, asking, signal), { era, canNotify: true });
     server.setRequestHandler('resources/subscribe', ({ params }) => {
       services.add(serviceOfResource(params.uri));
       return {};
@@ -47,7 +60,7 @@ export function serveAgent(client: Client, onerror: (error: Error) => void): Pro
     end.abort();
     onclose?.();
   };
-  return follow(client, updates, end.signal, () => services.size > 0);
+  return follow(client, asking, updates, end.signal, () => services.size > 0);
 }
 
 /**
@@ -56,6 +69,7 @@ export function serveAgent(client: Client, onerror: (error: Error) => void): Pro
  */
 async function follow(
   client: Client,
+  asking: Asking,
   updates: ResourceUpdates,
   signal: AbortSignal,
   hasSubscribed: () => boolean,
@@ -63,7 +77,7 @@ async function follow(
   while (!signal.aborted) {
     try {
       let isFirst = true;
-      for await (const event of client.watch({}, { signal })) {
+      for await (const event of client.watch({}, { ...asking, signal })) {
         // Anything can have changed between a subscription and the beginning of the watch.
         updates.take(isFirst && hasSubscribed() ? { type: 'compacted', revision: 0 } : event);
         isFirst = false;
@@ -78,7 +92,7 @@ async function follow(
 const caller = { identity: {} } as Permissions;
 
 /** The members check rights and limits, and the reads of MCP need only the registry, the cluster and the sources. */
-function readerOf(client: Client, signal: AbortSignal): McpReader {
+function readerOf(client: Client, asking: Asking, signal: AbortSignal): McpReader {
   const services: Pick<Services, 'registry' | 'cluster' | 'sources'> = {
     registry: client,
     cluster: client,
@@ -87,7 +101,8 @@ function readerOf(client: Client, signal: AbortSignal): McpReader {
   return {
     client: '',
     signal,
-    run: (operation, input, freshness) => operation.run(services as Services, input, { ...freshness, signal }, caller),
+    run: (operation, input, freshness) =>
+      operation.run(services as Services, input, { ...freshness, ...asking, signal }, caller),
     // The figures are the cheapest report, and need no leader.
     isLimited: () => client.figures({ signal, timeoutMs: retryMs }).then(() => false, isBeyondReadLimit),
     explain: (thrown) =>
