@@ -19,6 +19,7 @@ export class Following {
   readonly #keeper: Region;
   readonly #counts = { followers: 0, compactedWatches: 0, newClusters: 0 };
   #followers: readonly FollowerProcess[] = [];
+  #healings = 0;
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, origin: Region, keeper: Region) {
     this.#world = world;
@@ -108,11 +109,16 @@ export class Following {
     this.#afterwards(() => link.heal());
   }
 
+  /** Ends a fault later, unless `heal` has done so. It would otherwise end a cut that a check has made since. */
   #afterwards(end: () => void): void {
-    this.#world.after(this.#random.pick([1_000, 5_000, 16_000]), end);
+    const healings = this.#healings;
+    this.#world.after(this.#random.pick([1_000, 5_000, 16_000]), () => {
+      if (this.#healings === healings) end();
+    });
   }
 
   heal(): void {
+    this.#healings++;
     for (const link of [this.toOrigin, this.#toKeeper]) link.heal();
     for (const { process } of this.#followers) process.resume();
     this.startFollowers();
