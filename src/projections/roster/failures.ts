@@ -82,8 +82,12 @@ export function lastSignMsOf({ type, instance, atMs }: RegistryEvent): number {
   return hasSentHeartbeat(instance) ? lastHeartbeatMs : lastHeartbeatMs + registration.ttl.heartbeat_interval * 1_000;
 }
 
-/** A `ttl` check runs out long after its process has ended, and the probes can pass at a successor in the meantime. */
+/**
+ * A `ttl` check runs out long after its process has ended, and the probes can pass at a successor in the meantime. A service
+ * of a node sends no heartbeats of its own, so only its checks can date its end.
+ */
 function hasOnlyRunOut(instance: Instance): boolean {
+  if (isPartOfNode(instance.registration)) return false;
   return !!instance.checks?.some(({ status }) => status === 'critical') && !lastFailedCheckOf(instance);
 }
 
