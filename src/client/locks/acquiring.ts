@@ -113,7 +113,10 @@ export class ClientLocks {
   }
 
   #begin(): () => void {
-    const { promise: open, resolve } = Promise.withResolvers<void>();
+    let resolve = () => {};
+    const open = new Promise<void>((resolveOpen) => {
+      resolve = resolveOpen;
+    });
     this.#open.add(open);
     return () => {
       this.#open.delete(open);
