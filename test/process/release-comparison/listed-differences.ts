@@ -81,6 +81,19 @@ export const listedDifferences: readonly Pattern[] = [
     needsEnvironments: true,
   },
   {
+    title: /^MCP registry GET /,
+    path: /./,
+    when: ({ isSeparated }) => isSeparated === true,
+    reason: 'The release gave an editor the server of another environment, although its own claims the service.',
+    needsEnvironments: true,
+  },
+  {
+    title: /^MCP registry GET /,
+    path: /^body\.error$/,
+    when: ({ released, built }) => built === String(released).replace(' is up', ' that you reach is up'),
+    reason: 'The error says that it speaks only of the instances that the caller reaches.',
+  },
+  {
     title: /^Consul GET \/(catalog|health)\/(service|checks)\//,
     path: /^headers\.x-consul-index$/,
     when: ({ released, built }) => indexIn(built) > indexIn(released),

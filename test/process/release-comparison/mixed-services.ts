@@ -19,10 +19,16 @@ function shows(response: unknown, own: readonly InstanceRecord[], others: readon
   return hostsOf(own).some((host) => !hostsOf(others).includes(host) && hasWord(JSON.stringify(response), host));
 }
 
+/** Returns whether the list for editors has the MCP server of one of the instances. */
+function offers(response: unknown, records: readonly InstanceRecord[]): boolean {
+  const text = JSON.stringify(response);
+  return records.some(({ interfaces }) => interfaces.MCP && text.includes(JSON.stringify(interfaces.MCP)));
+}
+
 /**
  * Returns whether a request names no environment, its service runs outside production although production claims it, and
- * the response of this build has the instances of only one of these two sides. A search names no service, so there the
- * release must have found such a service on the other side than the caller's.
+ * the response of this build has the instances of only one of these two sides. A search and the list for editors
+ * need not name a service, so there the release must have found such a service on the other side than the caller's.
  */
 export async function separatesEnvironments(
   { member }: Side,
@@ -39,6 +45,7 @@ export async function separatesEnvironments(
     if (!isClaimed || outside.length === 0) return false;
     // The token of the reader is limited to staging, so that caller prefers staging.
     const [own, foreign] = hasWord(request, 'reader') ? [outside, inside] : [inside, outside];
+    if (request.includes('/v0.1/servers')) return offers(released, foreign) && !offers(built, foreign);
     if (hasWord(request, 'task')) return shows(released, foreign, own) && !shows(built, foreign, own);
     return hasWord(request, service) && !(shows(built, inside, outside) && shows(built, outside, inside));
   });
