@@ -1,5 +1,6 @@
 import dns from 'node:dns';
 import { once } from 'node:events';
+import { isDeepStrictEqual } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { GrpcTransport } from '../../../../src/consensus/transport/grpc/grpc-transport.ts';
@@ -273,6 +274,10 @@ describe('messages that are sent in one go', () => {
       a.send('b', numbered(0));
       return batches.length > 0;
     });
+    // An empty queue does not show that its messages have arrived. They keep their order, so a last one does.
+    const last = numbered(1);
+    a.send('b', last);
+    await eventually('the last message', () => isDeepStrictEqual(batches.flat().at(-1), last));
     await eventually('an empty queue', () => a.queuedBytes('b') === 0);
     const before = batches.length;
 
