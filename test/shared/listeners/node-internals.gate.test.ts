@@ -109,10 +109,13 @@ test('the server announces the last response of a connection, and then closes th
   await once(client, 'end');
 });
 
-test('the server skips further requests, and still handles the errors of the socket', async () => {
+test.each([
+  ['further requests', get('/second') + get('/third')],
+  ['an upgrade', 'GET /second HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'],
+])('the server skips %s, and still handles the errors of the socket', async (_what, further) => {
   const { client, socket, responses } = await connectToHttp(({ req }) => skipFurtherRequests(req.socket));
   const errorListeners = socket.listeners('error');
-  const packet = get('/first') + get('/second') + get('/third');
+  const packet = get('/first') + further;
   client.write(packet);
   await expect.poll(() => socket.bytesRead, patience).toBe(packet.length);
   expect(responses.map(({ req }) => req.url)).toEqual(['/first']);
