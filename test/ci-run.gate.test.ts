@@ -85,8 +85,7 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
     'apt-get install',
     'npm ci',
-    'consul',
-    'python=3.9',
+    'micromamba',
     '-m venv',
     'requirements.txt',
     'tsc',

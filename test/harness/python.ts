@@ -13,12 +13,12 @@ function environment(more: Readonly<Record<string, string>>): NodeJS.ProcessEnv 
   return { ...rest, NO_PROXY: '*', PYTHONDONTWRITEBYTECODE: '1', PYTHONOPTIMIZE: '', PYTHONUNBUFFERED: '1', ...more };
 }
 
-/** Starts Python with these arguments in the project's directory. `PYTHON` in `env` selects another interpreter. */
+/** Starts `python3` with these arguments in the project's directory. */
 export function startPython(
   parameters: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): ChildProcessWithoutNullStreams {
-  return spawn(env.PYTHON ?? python, parameters, { cwd: projectDirectory, env: environment(env) });
+  return spawn(python, parameters, { cwd: projectDirectory, env: environment(env) });
 }
 
 /**

@@ -279,7 +279,7 @@ class Live(unittest.TestCase):
             async with ManifestClient(live.urls(), timeout=20) as client:
                 async with client.watch_async(name="live-awatch") as events:
                     own_id = await client.register_async("live-awatch", "1.0.0", {"CLI": "x"})
-                    event = await events.__anext__()
+                    event = await anext(events)
                     self.assertEqual((event.type, event.id), ("registered", own_id))
 
         asyncio.run(main())

@@ -23,6 +23,7 @@ from support.scripted_server import Behaviour, Received, refuse
 from chora_manifest_client import ManifestClient, ManifestError, OutcomeUnknownError, UnavailableError, ValidationError
 from chora_manifest_client.environment import Environment
 from chora_manifest_client.exit_handlers import ExitHandlers
+from chora_manifest_client.locks.term import AsyncLead, Lead
 
 PRELUDE = """
 import asyncio, atexit, os, signal, sys, time
@@ -221,7 +222,7 @@ class Blocks(Base):
         for name in ("registered", "register", "lock"):
             blocking, other = (inspect.signature(getattr(ManifestClient, form)) for form in (name, f"{name}_async"))
             # The asynchronous form takes a coroutine function as `lead`.
-            expected = [str(each).replace("[Lead]", "[AsyncLead]") for each in blocking.parameters.values()]
+            expected = [str(each).replace(str(Lead), str(AsyncLead)) for each in blocking.parameters.values()]
             self.assertEqual([str(each) for each in other.parameters.values()], expected)
 
     def test_an_unknown_keyword_is_a_type_error(self) -> None:

@@ -60,9 +60,9 @@ function collectClasses(): PythonClass[] {
   /** @param path the field that has this type, as `Shape.field` */
   function nameType(value: Value, path: string, module: string): string {
     const { schema, shape } = value;
-    if (value.isNullable) return `Optional[${nameType({ ...value, isNullable: false }, path, module)}]`;
+    if (value.isNullable) return `${nameType({ ...value, isNullable: false }, path, module)} | None`;
     const entry = entryOf(schema);
-    if (entry) return `${schema instanceof z.ZodArray ? 'List[' : 'Dict[str, '}${nameType(entry, path, module)}]`;
+    if (entry) return `${schema instanceof z.ZodArray ? 'list[' : 'dict[str, '}${nameType(entry, path, module)}]`;
     if (!(schema instanceof z.ZodObject)) return nameScalar(schema);
     if (classNames[path]) return declare({ name: path, subject: module, schema });
     const isClass = shape?.subject && !dictionaries.includes(shape.name) && !dictionaries.includes(path);
@@ -81,7 +81,7 @@ function collectClasses(): PythonClass[] {
 /** Adds what the Python type does not say: the values of an enumeration, or the keys of a dictionary. */
 function describeField(field: Value, type: string): string {
   const { schema } = entryOf(field.schema) ?? field;
-  const keys = type.includes('Dict[') ? listFields(schema).map(({ name }) => name) : [];
+  const keys = type.includes('dict[') ? listFields(schema).map(({ name }) => name) : [];
   return [
     field.description,
     schema instanceof z.ZodEnum && `Values: ${schema.options.join(', ')}.`,
@@ -102,9 +102,9 @@ function nameScalar(schema: z.ZodType): string {
 function nameDictionary(schema: z.ZodObject): string {
   const types = listFields(schema).map(({ schema: field, isNullable }) => {
     if (isNullable) return 'Any';
-    return field instanceof z.ZodArray ? `List[${nameScalar(unwrap(field.element).schema)}]` : nameScalar(field);
+    return field instanceof z.ZodArray ? `list[${nameScalar(unwrap(field.element).schema)}]` : nameScalar(field);
   });
-  return `Dict[str, ${new Set(types).size === 1 ? types[0] : 'Any'}]`;
+  return `dict[str, ${new Set(types).size === 1 ? types[0] : 'Any'}]`;
 }
 
 function writeFile(module: string, title: string, body: string): GeneratedFile {
@@ -115,16 +115,12 @@ function writeFile(module: string, title: string, body: string): GeneratedFile {
 }
 
 function writeModule(own: readonly PythonClass[], all: readonly PythonClass[]): string {
-  const types = own.flatMap(({ base = '', fields }) => [base, ...fields.map(({ type }) => type)]);
+  const types = own.flatMap(({ base = 'TypedDict', fields }) => [base, ...fields.map(annotate)]);
   const used = new Set(types.flatMap((type) => type.split(/\W+/)));
-  const typing = ['Any', 'Dict', 'List', 'Optional'].filter((name) => used.has(name));
+  const typing = ['Any', 'NotRequired', 'TypedDict'].filter((name) => used.has(name));
   const foreign = all.filter((each) => used.has(each.name) && !own.includes(each));
-  const imports = [
-    'from __future__ import annotations',
-    typing.length > 0 && `from typing import ${typing.join(', ')}`,
-    `from ..typed_dict import TypedDict\n${writeImports(foreign)}`.trim(),
-  ];
-  return [imports.filter(Boolean).join('\n\n'), ...own.flatMap(writeClasses)].join('\n\n\n');
+  const imports = [typing.length > 0 && `from typing import ${typing.join(', ')}`, writeImports(foreign)];
+  return [imports.filter(Boolean).join('\n\n'), ...own.map(writeClass)].join('\n\n\n');
 }
 
 function writeImports(classes: readonly PythonClass[]): string {
@@ -136,28 +132,22 @@ function writeImports(classes: readonly PythonClass[]): string {
   return statements.join('\n');
 }
 
-/** Python 3.9 has no `NotRequired`, so a type with required and optional fields takes two classes. */
-function writeClasses({ name, description, base = 'TypedDict', fields }: PythonClass): string[] {
-  if (fields.some((field) => field.name === 'from')) {
-    const entries = fields.map((field) => `"${field.name}": ${field.type}`).join(', ');
-    return [`# This type is a call, because "from" is a keyword.\n${name} = TypedDict("${name}", {${entries}})`];
-  }
-  const required = fields.filter(({ isRequired }) => isRequired);
-  const optional = fields.filter(({ isRequired }) => !isRequired);
-  if (optional.length === 0) return [writeClass(`${name}(${base})`, required, description)];
-  if (required.length === 0) return [writeClass(`${name}(${base}, total=False)`, optional, description)];
-  return [
-    writeClass(`_${name}Base(${base})`, required),
-    writeClass(`${name}(_${name}Base, total=False)`, optional, description),
-  ];
+function annotate({ type, isRequired }: PythonField): string {
+  return isRequired ? type : `NotRequired[${type}]`;
 }
 
-function writeClass(heading: string, fields: readonly PythonField[], description?: string): string {
+function writeClass({ name, description, base = 'TypedDict', fields }: PythonClass): string {
+  if (fields.some((field) => field.name === 'from')) {
+    const entries = fields.map((field) => `"${field.name}": ${annotate(field)}`).join(', ');
+    return `# This type is a call, because "from" is a keyword.\n${name} = TypedDict("${name}", {${entries}})`;
+  }
   const wrap = (text: string) => wrapWords(text.replaceAll(/\bnull\b/g, 'None'), 110);
   const docstring = description ? [`"""${wrap(description).join('\n    ')}"""`, ''] : [];
-  const declarations = fields.flatMap(({ name, type, description: comment }) => [
-    ...wrap(comment).map((line) => `#: ${line}`),
-    `${name}: ${type}`,
+  const declarations = fields.flatMap((field) => [
+    ...wrap(field.description).map((line) => `#: ${line}`),
+    `${field.name}: ${annotate(field)}`,
   ]);
-  return [`class ${heading}:`, ...[...docstring, ...declarations].map((line) => line && `    ${line}`)].join('\n');
+  return [`class ${name}(${base}):`, ...[...docstring, ...declarations].map((line) => line && `    ${line}`)].join(
+    '\n',
+  );
 }

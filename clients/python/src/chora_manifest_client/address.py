@@ -1,10 +1,8 @@
 """Addresses of members, as users write them."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Iterable, Tuple, Union
 from urllib.parse import urlsplit
 
 from .errors import ValidationError
@@ -33,7 +31,7 @@ class Address:
         return f"{self.scheme}://{host}:{self.port}{self.base_path}"
 
 
-def parse_addresses(value: Union[str, Iterable[str]]) -> Tuple[Address, ...]:
+def parse_addresses(value: str | Iterable[str]) -> tuple[Address, ...]:
     """Reads one URL, several separated by commas, or a list of them.
 
     Raises:
@@ -68,8 +66,7 @@ def _parse_address(url: object) -> Address:
     if not _PLAIN.fullmatch(parts.netloc + parts.path):
         raise _invalid("must be ASCII without spaces; write other characters as %xx or, in the host, as xn--", url)
     base_path = parts.path.rstrip("/")
-    if base_path.endswith("/v1"):
-        base_path = base_path[: -len("/v1")]
+    base_path = base_path.removesuffix("/v1")
     return Address(parts.scheme, parts.hostname, port or (443 if parts.scheme == "https" else 80), base_path)
 
 

@@ -1,10 +1,9 @@
 """Validation of arguments that the registry cannot check: parts of paths, headers and settings."""
 
-from __future__ import annotations
-
 import json
 import re
-from typing import Any, Dict, Iterable, List, Mapping, Optional, TypeVar, Union, cast
+from collections.abc import Iterable, Mapping
+from typing import Any, cast
 
 from .environment_names import with_long_names
 from .errors import ValidationError
@@ -17,8 +16,6 @@ _TOKEN = re.compile(r"[\x21-\x7e]+")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 MAX_REASON_LENGTH = 200
-
-_T = TypeVar("_T")
 
 
 def plain(text: str) -> str:
@@ -70,7 +67,7 @@ def flag(value: Any, field: str) -> bool:
     raise ValidationError("validation_error", f"{field} must be True or False; got {_shown(value)}.", field=field, value=value)
 
 
-def auth_token(value: Any) -> Optional[str]:
+def auth_token(value: Any) -> str | None:
     """A bearer token without the line break with which files often end, or ``None`` for an empty one. The error does not
     contain the token."""
     token = value.strip() if isinstance(value, str) else value
@@ -85,7 +82,7 @@ def auth_token(value: Any) -> Optional[str]:
     )
 
 
-def reason(value: Any) -> Optional[str]:
+def reason(value: Any) -> str | None:
     """The reason of a write, or ``None`` for an empty one."""
     if value is None or value == "":
         return None
@@ -111,7 +108,7 @@ def positive_seconds(value: Any, field: str) -> float:
     )
 
 
-def optional_seconds(value: Any, field: str) -> Optional[float]:
+def optional_seconds(value: Any, field: str) -> float | None:
     """A duration of zero or more. ``None`` means no limit."""
     if value is None:
         return None
@@ -137,14 +134,14 @@ def whole_number(value: Any, field: str, least: int) -> int:
     )
 
 
-def function(value: _T, field: str) -> _T:
+def function[T](value: T, field: str) -> T:
     """A function of the program, or ``None``."""
     if value is not None and not callable(value):
         raise ValidationError("validation_error", f"{field} must be a function; got {_shown(value)}.", field=field)
-    return cast(_T, value)
+    return cast(T, value)
 
 
-def checks(value: Any) -> List[Dict[str, Any]]:
+def checks(value: Any) -> list[dict[str, Any]]:
     """Health checks as a list, which is empty for ``None``. The registry validates their fields."""
     if value is None:
         return []
@@ -169,7 +166,7 @@ def json_body(fields: Mapping[str, Any]) -> bytes:
     return json.dumps(with_long_names(fields), allow_nan=False, separators=(",", ":")).encode("utf-8")
 
 
-def one_or_many(value: Union[str, Iterable[str], None], field: str) -> Iterable[str]:
+def one_or_many(value: str | Iterable[str] | None, field: str) -> Iterable[str]:
     """A string counts as one value."""
     if value is None:
         return []

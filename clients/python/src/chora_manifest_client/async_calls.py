@@ -1,10 +1,8 @@
 """The calls for asyncio, which run the blocking calls in threads of the client."""
 
-from __future__ import annotations
-
 import functools
-import sys
-from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar, Union, overload
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Unpack, overload
 
 from .call_threads import CallThreads
 from .drain_records import RestartRun
@@ -40,14 +38,6 @@ from .sync_client import SyncManifestClient
 from .waiting import WaitProgress
 from .watch_async import AsyncWatch
 
-# At run time, too: frameworks read the types of functions.
-if sys.version_info >= (3, 11):
-    from typing import Unpack
-elif TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-_T = TypeVar("_T")
-
 
 class AsyncCalls(SyncManifestClient):
     """A part of ``ManifestClient``."""
@@ -60,11 +50,11 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Optional[Mapping[str, str]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
+        interfaces: Mapping[str, str] | None = None,
+        metadata: Mapping[str, Any] | None = None,
         *,
-        instance_id: Optional[str] = None,
-        ttl: Optional[Mapping[str, float]] = None,
+        instance_id: str | None = None,
+        ttl: Mapping[str, float] | None = None,
         **fields: Unpack[OptionalFields],
     ) -> str:
         """See ``register``."""
@@ -77,16 +67,16 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Optional[Mapping[str, str]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
+        interfaces: Mapping[str, str] | None = None,
+        metadata: Mapping[str, Any] | None = None,
         *,
-        instance_id: Optional[str] = None,
-        ttl: Optional[Mapping[str, float]] = None,
-        lead: Optional[AsyncLead] = None,
-        interval: Optional[float] = None,
-        on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
-        on_recovered: Optional[Callable[[int], HookResult]] = None,
-        on_reregistered: Optional[Callable[[str], HookResult]] = None,
+        instance_id: str | None = None,
+        ttl: Mapping[str, float] | None = None,
+        lead: AsyncLead | None = None,
+        interval: float | None = None,
+        on_failure: Callable[[Exception, int], HookResult] | None = None,
+        on_recovered: Callable[[int], HookResult] | None = None,
+        on_reregistered: Callable[[str], HookResult] | None = None,
         handle_signals: bool = False,
         keep_trying: bool = False,
         **fields: Unpack[OptionalFields],
@@ -109,7 +99,7 @@ class AsyncCalls(SyncManifestClient):
         )
         return AsyncRegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
-    async def heartbeat_async(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> Optional[int]:
+    async def heartbeat_async(self, name: str, instance_id: str, lease_id: int | None = None) -> int | None:
         """See ``heartbeat``."""
         return await self._in_thread(functools.partial(self.heartbeat, name, instance_id, lease_id))
 
@@ -118,10 +108,10 @@ class AsyncCalls(SyncManifestClient):
         name: str,
         instance_id: str,
         *,
-        version: Optional[str] = None,
-        interfaces: Optional[Mapping[str, Optional[str]]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
-        lease_id: Optional[int] = None,
+        version: str | None = None,
+        interfaces: Mapping[str, str | None] | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        lease_id: int | None = None,
     ) -> ServiceRecord:
         """See ``update``."""
         return await self._in_thread(
@@ -141,10 +131,10 @@ class AsyncCalls(SyncManifestClient):
         name: str,
         instance_id: str,
         *,
-        draining: Optional[bool] = None,
-        weight: Optional[int] = None,
-        reason: Optional[str] = None,
-        min_up: Optional[int] = None,
+        draining: bool | None = None,
+        weight: int | None = None,
+        reason: str | None = None,
+        min_up: int | None = None,
         force: bool = False,
     ) -> Maintenance:
         """See ``set_maintenance``."""
@@ -154,7 +144,7 @@ class AsyncCalls(SyncManifestClient):
             )
         )
 
-    async def expect_async(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
+    async def expect_async(self, name: str, count: int, *, environment: str | None = None) -> Expectation:
         """See ``expect``."""
         return await self._in_thread(lambda: self.expect(name, count, environment=environment))
 
@@ -163,11 +153,11 @@ class AsyncCalls(SyncManifestClient):
         node: str,
         *,
         draining: bool,
-        reason: Optional[str] = None,
-        min_up: Optional[int] = None,
+        reason: str | None = None,
+        min_up: int | None = None,
         force: bool = False,
         restart: bool = False,
-        run: Optional[RestartRun] = None,
+        run: RestartRun | None = None,
     ) -> NodeMaintenance:
         """See ``set_node_maintenance``."""
         return await self._in_thread(
@@ -177,7 +167,7 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def deregister_async(
-        self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None
+        self, name: str, instance_id: str, lease_id: int | None = None, *, reason: str | None = None
     ) -> None:
         """See ``deregister``."""
         await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id, reason=reason))
@@ -190,10 +180,10 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         *,
-        ttl: Optional[float] = None,
-        wait: Optional[float] = None,
-        environment: Optional[str] = None,
-        owner: Optional[str] = None,
+        ttl: float | None = None,
+        wait: float | None = None,
+        environment: str | None = None,
+        owner: str | None = None,
         on_lost: OnLost = None,
     ) -> AsyncLock:
         """See ``lock``; for ``async with``. A loss calls ``on_lost`` in the event loop, and cancels the body of the block."""
@@ -201,13 +191,13 @@ class AsyncCalls(SyncManifestClient):
         return AsyncLock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     async def list_locks_async(
-        self, *, name: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
-    ) -> List[LockRecord]:
+        self, *, name: str | None = None, environment: str | None = None, consistency: str | None = None
+    ) -> list[LockRecord]:
         """See ``list_locks``."""
         return await self._in_thread(lambda: self.list_locks(name=name, environment=environment, consistency=consistency))
 
     async def revoke_lock_async(
-        self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None
+        self, name: str, *, environment: str | None = None, fencing_token: int | None = None
     ) -> LockRecord:
         """See ``revoke_lock``."""
         return await self._in_thread(lambda: self.revoke_lock(name, environment=environment, fencing_token=fencing_token))
@@ -216,9 +206,9 @@ class AsyncCalls(SyncManifestClient):
         self,
         name: str,
         *,
-        consistency: Optional[str] = None,
-        datacenter: Optional[str] = None,
-        environment: Optional[str] = None,
+        consistency: str | None = None,
+        datacenter: str | None = None,
+        environment: str | None = None,
         **filters: Unpack[ChoiceFilters],
     ) -> ServiceRecord:
         """See ``get_service``."""
@@ -227,23 +217,23 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def get_instances_async(
-        self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]
-    ) -> List[ServiceRecord]:
+        self, name: str, *, consistency: str | None = None, **filters: Unpack[InstanceFilters]
+    ) -> list[ServiceRecord]:
         """See ``get_instances``."""
         return await self._in_thread(functools.partial(self.get_instances, name, consistency=consistency, **filters))
 
-    async def lookup_async(self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]) -> Lookup:
+    async def lookup_async(self, name: str, *, consistency: str | None = None, **filters: Unpack[InstanceFilters]) -> Lookup:
         """See ``lookup``."""
         return await self._in_thread(functools.partial(self.lookup, name, consistency=consistency, **filters))
 
     async def list_services_async(
         self,
         *,
-        limit: Optional[int] = None,
+        limit: int | None = None,
         offset: int = 0,
-        consistency: Optional[str] = None,
+        consistency: str | None = None,
         **filters: Unpack[Filters],
-    ) -> List[ServiceRecord]:
+    ) -> list[ServiceRecord]:
         """See ``list_services``."""
         return await self._in_thread(
             functools.partial(self.list_services, limit=limit, offset=offset, consistency=consistency, **filters)
@@ -252,11 +242,11 @@ class AsyncCalls(SyncManifestClient):
     async def get_catalog_async(
         self,
         *,
-        name: Optional[str] = None,
-        service: Union[str, Iterable[str], None] = None,
-        consistency: Optional[str] = None,
-        datacenter: Optional[str] = None,
-    ) -> List[ServiceSummary]:
+        name: str | None = None,
+        service: str | Iterable[str] | None = None,
+        consistency: str | None = None,
+        datacenter: str | None = None,
+    ) -> list[ServiceSummary]:
         """See ``get_catalog``."""
         return await self._in_thread(
             functools.partial(self.get_catalog, name=name, service=service, consistency=consistency, datacenter=datacenter)
@@ -265,14 +255,14 @@ class AsyncCalls(SyncManifestClient):
     async def history_async(
         self,
         *,
-        type: Union[str, Iterable[str], None] = None,
-        since: Optional[str] = None,
-        until: Optional[str] = None,
-        before: Optional[int] = None,
+        type: str | Iterable[str] | None = None,
+        since: str | None = None,
+        until: str | None = None,
+        before: int | None = None,
         grouped: bool = False,
         limit: int = 100,
         cluster_events: bool = False,
-        consistency: Optional[str] = None,
+        consistency: str | None = None,
         **filters: Unpack[Filters],
     ) -> HistoryPage:
         """See ``history``."""
@@ -282,33 +272,33 @@ class AsyncCalls(SyncManifestClient):
         return await self._in_thread(functools.partial(page, since=since, until=until, consistency=consistency, **filters))
 
     async def why_async(
-        self, name: str, *, at: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+        self, name: str, *, at: str | None = None, environment: str | None = None, consistency: str | None = None
     ) -> Explanation:
         """See ``why``."""
         return await self._in_thread(lambda: self.why(name, at=at, environment=environment, consistency=consistency))
 
-    async def search_async(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
+    async def search_async(self, text: str, limit: int = 10, *, consistency: str | None = None) -> list[SearchHit]:
         """See ``search``."""
         return await self._in_thread(functools.partial(self.search, text, limit, consistency=consistency))
 
     @overload
     async def get_dependencies_async(
-        self, *, environment: Optional[str] = None, consistency: Optional[str] = None
+        self, *, environment: str | None = None, consistency: str | None = None
     ) -> DependencyGraph: ...
 
     @overload
     async def get_dependencies_async(
-        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
+        self, name: str, *, transitive: bool = False, environment: str | None = None, consistency: str | None = None
     ) -> ServiceDependencies: ...
 
     async def get_dependencies_async(
         self,
-        name: Optional[str] = None,
+        name: str | None = None,
         *,
         transitive: bool = False,
-        environment: Optional[str] = None,
-        consistency: Optional[str] = None,
-    ) -> Union[DependencyGraph, ServiceDependencies]:
+        environment: str | None = None,
+        consistency: str | None = None,
+    ) -> DependencyGraph | ServiceDependencies:
         """See ``get_dependencies``."""
         if name is None:
             return await self._in_thread(lambda: self.get_dependencies(environment=environment, consistency=consistency))
@@ -318,7 +308,7 @@ class AsyncCalls(SyncManifestClient):
         return await self._in_thread(call)
 
     async def get_dependents_async(
-        self, name: str, *, transitive: bool = False, environment: Optional[str] = None, consistency: Optional[str] = None
+        self, name: str, *, transitive: bool = False, environment: str | None = None, consistency: str | None = None
     ) -> ServiceDependents:
         """See ``get_dependents``."""
         return await self._in_thread(
@@ -326,21 +316,21 @@ class AsyncCalls(SyncManifestClient):
         )
 
     async def resolve_async(
-        self, names: Iterable[str], *, datacenter: Optional[str] = None, environment: Optional[str] = None
-    ) -> Dict[str, ServiceRecord]:
+        self, names: Iterable[str], *, datacenter: str | None = None, environment: str | None = None
+    ) -> dict[str, ServiceRecord]:
         """See ``resolve``."""
         return await self._in_thread(functools.partial(self.resolve, names, datacenter=datacenter, environment=environment))
 
     async def wait_for_async(
         self,
         names: Iterable[str],
-        timeout: Optional[float] = 30.0,
+        timeout: float | None = 30.0,
         *,
-        on_progress: Optional[Callable[[WaitProgress], None]] = None,
+        on_progress: Callable[[WaitProgress], None] | None = None,
         handle_signals: bool = False,
-        datacenter: Optional[str] = None,
-        environment: Optional[str] = None,
-    ) -> Dict[str, ServiceRecord]:
+        datacenter: str | None = None,
+        environment: str | None = None,
+    ) -> dict[str, ServiceRecord]:
         """See ``wait_for``."""
         return await self._wait(names, timeout, on_progress, handle_signals, datacenter, environment).run_async()
 
@@ -348,8 +338,8 @@ class AsyncCalls(SyncManifestClient):
         self,
         *,
         initial: bool = False,
-        from_revision: Optional[int] = None,
-        patience: Optional[float] = None,
+        from_revision: int | None = None,
+        patience: float | None = None,
         cluster_events: bool = False,
         **filters: Unpack[Filters],
     ) -> AsyncWatch:
@@ -364,11 +354,11 @@ class AsyncCalls(SyncManifestClient):
         """See ``health``."""
         return await self._in_thread(self.health)
 
-    async def get_overview_async(self, *, environment: Optional[str] = None, consistency: Optional[str] = None) -> Overview:
+    async def get_overview_async(self, *, environment: str | None = None, consistency: str | None = None) -> Overview:
         """See ``get_overview``."""
         return await self._in_thread(lambda: self.get_overview(environment=environment, consistency=consistency))
 
-    async def get_watchers_async(self, name: str) -> List[WatcherRecord]:
+    async def get_watchers_async(self, name: str) -> list[WatcherRecord]:
         """See ``get_watchers``."""
         return await self._in_thread(lambda: self.get_watchers(name))
 
@@ -376,5 +366,5 @@ class AsyncCalls(SyncManifestClient):
         """See ``get_figures``."""
         return await self._in_thread(self.get_figures)
 
-    async def _in_thread(self, call: Callable[[], _T]) -> _T:
+    async def _in_thread[T](self, call: Callable[[], T]) -> T:
         return await self._threads.run(self._calls.queued(call))

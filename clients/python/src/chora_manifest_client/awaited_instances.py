@@ -1,8 +1,6 @@
 """The silent instances that a view keeps after a client partition."""
 
-from __future__ import annotations
-
-from typing import Dict, List, NamedTuple, Optional, Set
+from typing import NamedTuple
 
 from .client_partition import ClientPartition, can_expire, is_last_resort, is_silent, stand_in
 from .records import ServiceRecord
@@ -24,15 +22,15 @@ class AwaitedInstances:
 
     def __init__(self, cut: ClientPartition) -> None:
         self._cut = cut
-        self.losses: Dict[str, Loss] = {}
+        self.losses: dict[str, Loss] = {}
         #: The ids of the instances that stay only while no other instance serves.
-        self._last_resorts: Set[str] = set()
+        self._last_resorts: set[str] = set()
         #: No loss is due before this time.
         self.due_at = float("inf")
 
     def stand_in(
-        self, before: ServiceRecord, latest: Optional[ServiceRecord], matches: bool, now: float
-    ) -> Optional[ServiceRecord]:
+        self, before: ServiceRecord, latest: ServiceRecord | None, matches: bool, now: float
+    ) -> ServiceRecord | None:
         """Returns the record that the view shows in place of the latest one, or ``None`` if the change applies at once.
 
         Args:
@@ -59,7 +57,7 @@ class AwaitedInstances:
             self.due_at = min(self.due_at, self._cut.caught_up_at)
         return is_waiting
 
-    def take_replaced(self, instances: Dict[str, ServiceRecord]) -> List[Loss]:
+    def take_replaced(self, instances: dict[str, ServiceRecord]) -> list[Loss]:
         """Returns the losses of the last resorts in whose environment another of these instances serves."""
         if not self._last_resorts:
             return []
@@ -68,12 +66,12 @@ class AwaitedInstances:
         self._last_resorts = {key for key, environment in kept.items() if environment not in served}
         return [self.losses.pop(key) for key, environment in kept.items() if environment in served]
 
-    def _is_served(self, environment: str, instances: Dict[str, ServiceRecord]) -> bool:
+    def _is_served(self, environment: str, instances: dict[str, ServiceRecord]) -> bool:
         # Many failures usually arrive in the order of the instances, so a search from the end finds a serving one sooner.
         confirmed = (instances[key] for key in reversed(instances) if key not in self.losses)
         return any(is_serving(record) and _environment_of(record) == environment for record in confirmed)
 
-    def take_due(self, now: float) -> List[Loss]:
+    def take_due(self, now: float) -> list[Loss]:
         # A view that is cut off again cannot know whether the instances have returned.
         if self._cut.is_failing:
             return []

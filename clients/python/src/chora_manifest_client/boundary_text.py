@@ -1,8 +1,6 @@
 """Explains why a lookup has found nothing although its service has instances. ``boundary-text.ts`` has the same text."""
 
-from __future__ import annotations
-
-from typing import Optional, Sequence
+from collections.abc import Sequence
 
 from .caller import Caller, environment_of_caller, kind_of_caller
 from .environment_names import base_of
@@ -12,7 +10,7 @@ from .reach import SHARED_KEY, steps_of
 _MAX_NAMED_ENVIRONMENTS = 5
 
 
-def boundary_text(service: str, caller: Caller, environments: Sequence[Optional[str]], claims: Sequence[str]) -> Optional[str]:
+def boundary_text(service: str, caller: Caller, environments: Sequence[str | None], claims: Sequence[str]) -> str | None:
     """Returns whole sentences with the cause and the fixes, or ``None`` if the boundary hides no instance.
 
     Args:

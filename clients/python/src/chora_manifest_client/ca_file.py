@@ -1,11 +1,8 @@
 """The certificates that a client trusts, in a file that can change."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl
-from typing import Optional, Union
 
 from . import clock
 from .errors import ValidationError
@@ -16,13 +13,13 @@ _READ_EVERY_SECONDS = 1.0
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----", re.ASCII)
 
-FilePath = Union[str, os.PathLike[str]]
+FilePath = str | os.PathLike[str]
 
 #: ``None`` stands for the certificates of the system.
-Trust = Union[ssl.SSLContext, "CaFile", None]
+type Trust = ssl.SSLContext | CaFile | None
 
 
-def trust_of(ca_file: Optional[FilePath], ssl_context: Optional[ssl.SSLContext]) -> Trust:
+def trust_of(ca_file: FilePath | None, ssl_context: ssl.SSLContext | None) -> Trust:
     """One of the arguments, or else the file that ``MANIFEST_CA_FILE`` names. Raises ``ValidationError``."""
     if ca_file is None:
         path = os.environ.get("MANIFEST_CA_FILE")
@@ -66,10 +63,8 @@ class CaFile:
         if not certificates:
             raise ValueError("it has no certificate in PEM")
         if certificates != self._certificates:
-            context = ssl.create_default_context(cadata=certificates)
-            # An intermediate CA is trusted without its root. Python 3.9 has no name for this flag of OpenSSL.
-            context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
-            self._context = context
+            # The default context trusts an intermediate CA without its root.
+            self._context = ssl.create_default_context(cadata=certificates)
             self._certificates = certificates
 
 

@@ -1,7 +1,5 @@
 """Threads in which blocking calls run for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import contextvars
@@ -9,14 +7,13 @@ import os
 import queue
 import threading
 import weakref
+from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from typing import Any, Callable, Optional, Set, Tuple, TypeVar
+from typing import Any
 
 from . import fork_safety
 from .errors import ManifestError
-
-_T = TypeVar("_T")
 
 
 class CallThreads:
@@ -26,14 +23,14 @@ class CallThreads:
         self._name = name
         self._calls_at_once = calls_at_once
         self._lock = threading.RLock()
-        self._pool: Optional[_Pool] = None
+        self._pool: _Pool | None = None
         self._closed = False
 
-    async def run(self, call: Callable[[], _T]) -> _T:
+    async def run[T](self, call: Callable[[], T]) -> T:
         """Waits for the call. If the task is cancelled, a call that has begun continues."""
         return await asyncio.wrap_future(self.submit(call))
 
-    def submit(self, call: Callable[[], _T]) -> "Future[_T]":
+    def submit[T](self, call: Callable[[], T]) -> Future[T]:
         """Starts the call, or queues it. Raises ``RuntimeError`` if it needs a thread that cannot start."""
         fork_safety.check()
         with self._lock:
@@ -72,19 +69,19 @@ class _Pool:
 
     def __init__(self, name: str, max_threads: int) -> None:
         self.pid = os.getpid()
-        self.unfinished: "Set[Future[Any]]" = set()
+        self.unfinished: set[Future[Any]] = set()
         self._name = name
         self._max_threads = max_threads
         self._threads = 0
         #: ``None`` ends the threads.
-        self._queue: "queue.SimpleQueue[Optional[Tuple[Future[Any], Callable[[], Any]]]]" = queue.SimpleQueue()
+        self._queue: queue.SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = queue.SimpleQueue()
         _pools.add(self)
 
-    def submit(self, call: Callable[[], _T]) -> "Future[_T]":
+    def submit[T](self, call: Callable[[], T]) -> Future[T]:
         if self._threads < min(self._max_threads, len(self.unfinished) + 1):
             fork_safety.daemon_thread(self._work, f"{self._name}_{self._threads}").start()
             self._threads += 1
-        future: "Future[_T]" = Future()
+        future: Future[T] = Future()
         self._queue.put((future, call))
         self.unfinished.add(future)
         future.add_done_callback(self.unfinished.discard)
@@ -101,7 +98,7 @@ class _Pool:
         self.end()
 
 
-_pools: "weakref.WeakSet[_Pool]" = weakref.WeakSet()
+_pools: weakref.WeakSet[_Pool] = weakref.WeakSet()
 
 
 @atexit.register
@@ -113,14 +110,14 @@ def _finish_calls() -> None:
             future.exception()
 
 
-def in_own_thread(call: Callable[[], _T], name: str) -> "Future[_T]":
+def in_own_thread[T](call: Callable[[], T], name: str) -> Future[T]:
     """Starts the call in a new thread, for which the interpreter waits at exit."""
-    future: "Future[_T]" = Future()
+    future: Future[T] = Future()
     threading.Thread(target=_settle, args=(future, call), name=name).start()
     return future
 
 
-def _settle(future: "Future[_T]", call: Callable[[], _T]) -> None:
+def _settle[T](future: Future[T], call: Callable[[], T]) -> None:
     if not future.set_running_or_notify_cancel():
         return
     try:

@@ -1,11 +1,10 @@
 """The client that programs use: every call twice, blocking and for asyncio."""
 
-from __future__ import annotations
-
 import ssl
-import sys
+from collections.abc import Iterable
+from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, AsyncContextManager, Dict, Iterable, Optional, Type, Union
+from typing import Any, Unpack
 
 from . import arguments
 from .async_calls import AsyncCalls
@@ -18,12 +17,6 @@ from .serve.port_block import port_block
 from .serve.server_run import ServerRun
 from .serve.servers import Server
 from .sync_client import SyncManifestClient
-
-# At run time, too: frameworks read the types of functions.
-if sys.version_info >= (3, 11):
-    from typing import Unpack
-elif TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 #: Asynchronous calls of one client that run at the same time. The others wait.
 _ASYNC_CALLS_AT_ONCE = 16
@@ -47,15 +40,15 @@ class ManifestClient(AsyncCalls):
 
     def __init__(
         self,
-        manifest_url: Union[str, Iterable[str], None] = None,
+        manifest_url: str | Iterable[str] | None = None,
         auth_token: AuthToken = None,
         timeout: float = 5.0,
         retries: int = 3,
         *,
         discover: bool = True,
-        ca_file: Optional[FilePath] = None,
-        ssl_context: Optional[ssl.SSLContext] = None,
-        environment: Union[str, Environment, None] = None,
+        ca_file: FilePath | None = None,
+        ssl_context: ssl.SSLContext | None = None,
+        environment: str | Environment | None = None,
     ) -> None:
         super().__init__(
             manifest_url,
@@ -85,13 +78,15 @@ class ManifestClient(AsyncCalls):
         service = Definition(name, version, options, self._addresses, self._own.name, self._read_status)
         ServerRun(self.registered, service, server, arguments.positive_seconds(grace, "grace")).run()
 
-    def serving_async(self, name: str, version: str, port: int, **options: Unpack[ServeOptions]) -> AsyncContextManager[None]:
+    def serving_async(
+        self, name: str, version: str, port: int, **options: Unpack[ServeOptions]
+    ) -> AbstractAsyncContextManager[None]:
         """Works like ``serve`` for a server that something else runs. Use it with ``async with`` in a lifespan function.
 
         It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
         registry rejects the registration, the error is logged at once, and raised at the end of the block.
         """
-        given: Dict[str, Any] = {"keep_trying": True, **options}
+        given: dict[str, Any] = {"keep_trying": True, **options}
         service = Definition(name, version, given, self._addresses, self._own.name, self._read_status)
         return port_block(self.registered_async, service, port)
 
@@ -113,24 +108,24 @@ class ManifestClient(AsyncCalls):
         self._threads.forget_after_fork()
         self._heartbeat_threads.forget_after_fork()
 
-    def __enter__(self) -> "ManifestClient":
+    def __enter__(self) -> ManifestClient:
         return self
 
     def __exit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         self.close()
 
-    async def __aenter__(self) -> "ManifestClient":
+    async def __aenter__(self) -> ManifestClient:
         return self
 
     async def __aexit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         self.close()

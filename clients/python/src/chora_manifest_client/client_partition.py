@@ -5,9 +5,8 @@ too. ``src/shared/model/client-partition.ts`` has the same rule for TypeScript, 
 ``test/client-cases/client-partition-cases.json``.
 """
 
-from __future__ import annotations
-
-from typing import Any, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 
 from .read_only import read_only
 from .records import ServiceRecord
@@ -33,7 +32,7 @@ class ClientPartition:
 
     def __init__(self, keep_seconds: float) -> None:
         self._keep_seconds = keep_seconds
-        self._failing_since: Optional[float] = None
+        self._failing_since: float | None = None
         self.began_at = self._ended_at = float("-inf")
 
     @property

@@ -1,7 +1,5 @@
 """HTTP connections to one member, kept open between requests and shared by all threads."""
 
-from __future__ import annotations
-
 import functools
 import http.client
 import os
@@ -10,8 +8,9 @@ import socket
 import ssl
 import zlib
 from collections import deque
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Deque, List, Mapping, Optional
+from typing import Any
 
 from . import clock, fork_safety
 from .address import Address
@@ -85,7 +84,7 @@ class Connections:
     def __init__(self, address: Address, trust: Trust = None) -> None:
         self._address = address
         self._trust = trust
-        self._idle: Deque[Connection] = deque()
+        self._idle: deque[Connection] = deque()
         self._is_closed = False
         #: The peer that did not respond to the latest request, if any.
         self._avoided: Any = None
@@ -95,7 +94,7 @@ class Connections:
         method: str,
         target: str,
         headers: Mapping[str, str],
-        body: Optional[bytes],
+        body: bytes | None,
         limit_seconds: float,
     ) -> HttpResponse:
         """Sends one request and reads the whole response within this time.
@@ -191,7 +190,7 @@ class Connections:
                 return
             connection.close()
 
-    def _take(self) -> Optional[Connection]:
+    def _take(self) -> Connection | None:
         while True:
             try:
                 kept = self._idle.pop()
@@ -225,7 +224,7 @@ def lower_case(response: http.client.HTTPResponse) -> Mapping[str, str]:
 
 
 def _read_all(response: http.client.HTTPResponse) -> bytes:
-    pieces: List[bytes] = []
+    pieces: list[bytes] = []
     size_bytes = 0
     while response.length != 0 and not response.isclosed():
         piece = response.read1(65_536)

@@ -1,8 +1,6 @@
 """The calls that drain instances and nodes, and that state how many instances should serve."""
 
-from __future__ import annotations
-
-from typing import Any, Dict, Optional, cast
+from typing import Any, cast
 
 from . import arguments
 from .drain_records import RestartRun
@@ -23,10 +21,10 @@ class DrainCalls:
         name: str,
         instance_id: str,
         *,
-        draining: Optional[bool] = None,
-        weight: Optional[int] = None,
-        reason: Optional[str] = None,
-        min_up: Optional[int] = None,
+        draining: bool | None = None,
+        weight: int | None = None,
+        reason: str | None = None,
+        min_up: int | None = None,
         force: bool = False,
     ) -> Maintenance:
         """Drains an instance or changes its weight: for operators and deployment tools.
@@ -61,11 +59,11 @@ class DrainCalls:
         node: str,
         *,
         draining: bool,
-        reason: Optional[str] = None,
-        min_up: Optional[int] = None,
+        reason: str | None = None,
+        min_up: int | None = None,
         force: bool = False,
         restart: bool = False,
-        run: Optional[RestartRun] = None,
+        run: RestartRun | None = None,
     ) -> NodeMaintenance:
         """Drains all instances that the host agent of a node has registered, or ends their drains.
 
@@ -90,7 +88,7 @@ class DrainCalls:
         body = _body(fields, reason, min_up, force)
         return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)
 
-    def expect(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
+    def expect(self, name: str, count: int, *, environment: str | None = None) -> Expectation:
         """States how many instances of a service should serve, which ends the alarm for the others.
 
         Args:
@@ -109,7 +107,7 @@ class DrainCalls:
         return cast(Expectation, self._calls.call(Request("PUT", path, body=body, returns=("count", "serving"))).content)
 
 
-def _body(fields: Dict[str, Any], reason: Optional[str], min_up: Optional[int], force: bool) -> bytes:
+def _body(fields: dict[str, Any], reason: str | None, min_up: int | None, force: bool) -> bytes:
     given = {
         **fields,
         "reason": arguments.reason(reason),

@@ -3,11 +3,8 @@
 The registry's explanation of an outage recognizes these words, so they must stay as they are.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
-from typing import Optional
 
 from .arguments import MAX_REASON_LENGTH
 
@@ -17,7 +14,7 @@ def reason_of_signal(number: int) -> str:
     return f"stopped by {signal.Signals(number).name}"
 
 
-def reason_of_exception(error: Optional[BaseException]) -> Optional[str]:
+def reason_of_exception(error: BaseException | None) -> str | None:
     """Returns ``None`` if nothing failed, as when a task is cancelled or a generator is closed."""
     if isinstance(error, KeyboardInterrupt):
         return reason_of_signal(signal.SIGINT)
@@ -31,7 +28,7 @@ def reason_of_exception(error: Optional[BaseException]) -> Optional[str]:
     return None
 
 
-def uncaught_exception() -> Optional[BaseException]:
+def uncaught_exception() -> BaseException | None:
     """The exception whose traceback Python printed last. An interactive session survives it, so there it does not count."""
-    error = None if hasattr(sys, "ps1") else getattr(sys, "last_value", None)
+    error = None if hasattr(sys, "ps1") else getattr(sys, "last_exc", None)
     return error if isinstance(error, BaseException) else None

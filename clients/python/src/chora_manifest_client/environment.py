@@ -1,11 +1,9 @@
 """Time, randomness and background work, as a client sees them. Tests pass their own."""
 
-from __future__ import annotations
-
 import random as _random
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Callable
 
 from . import clock, fork_safety
 

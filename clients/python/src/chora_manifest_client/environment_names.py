@@ -3,11 +3,10 @@
 The client sends only the long names, which are the names in the records that it gets back.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
-from typing import Any, Dict, List, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 
 #: The standard environments. The further ones, such as ``staging-qa`` and ``pr-12-on-staging``, are in no list.
 ENVIRONMENTS = ("development", "staging", "production")
@@ -44,7 +43,7 @@ def is_word_for_environment(tag: str) -> bool:
     return tag.lower() in _LONG_NAMES or tag.lower() in _CONSUL_WORDS or is_further(tag)
 
 
-def base_of(environment: Optional[str]) -> Optional[str]:
+def base_of(environment: str | None) -> str | None:
     """Returns the environment whose services a preview borrows, or ``None`` for any other environment."""
     return (environment or "").partition(_PREVIEW_INFIX)[2] or None
 
@@ -57,7 +56,7 @@ def long_name(value: Any) -> Any:
     return name if is_further(name) else _LONG_NAMES.get(name, value)
 
 
-def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
+def with_long_names(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Copies the fields of a request, with the long names in ``environment`` and ``metadata.environment``."""
     copy = dict(fields)
     if "environment" in copy:
@@ -68,7 +67,7 @@ def with_long_names(fields: Mapping[str, Any]) -> Dict[str, Any]:
     return copy
 
 
-def _suggested(text: str) -> Optional[str]:
+def _suggested(text: str) -> str | None:
     """Returns the environment that a text probably means, such as ``staging-qa`` for ``qa``."""
     name = re.sub(r"[\s_.]+", "-", _FALLBACK_SUFFIX.sub("", text.strip().lower()))
     own, infix, base = name.rpartition(_PREVIEW_INFIX)
@@ -95,7 +94,7 @@ def environment_problem(value: Any) -> str:
     return ". ".join([f'{rule}, not "{value}"', *_broken_rules(value), advice])
 
 
-def _broken_rules(text: str) -> List[str]:
+def _broken_rules(text: str) -> list[str]:
     """Returns the rules for the name of a preview that a text breaks, and that the examples of a refusal do not show."""
     name = text.strip().lower()
     rules = []

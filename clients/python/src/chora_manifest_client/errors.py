@@ -1,8 +1,7 @@
 """The errors of all calls."""
 
-from __future__ import annotations
-
-from typing import Any, List, Mapping, Optional, cast
+from collections.abc import Mapping
+from typing import Any, cast
 
 from .drain_records import Shortfall
 
@@ -27,13 +26,13 @@ class ManifestError(Exception):
         error_code: str,
         message: str,
         *,
-        field: Optional[str] = None,
+        field: str | None = None,
         value: Any = None,
-        details: Optional[Mapping[str, Any]] = None,
-        request_id: Optional[str] = None,
+        details: Mapping[str, Any] | None = None,
+        request_id: str | None = None,
         retryable: bool = False,
-        http_status: Optional[int] = None,
-        retry_after_seconds: Optional[float] = None,
+        http_status: int | None = None,
+        retry_after_seconds: float | None = None,
     ) -> None:
         super().__init__(error_code, message)
         self.error_code = error_code
@@ -96,12 +95,12 @@ class DependenciesNotReadyError(ManifestError):
         return cast(Mapping[str, str], self.details.get("waiting", {}))
 
     @property
-    def missing(self) -> List[str]:
+    def missing(self) -> list[str]:
         """Services without any instance."""
         return [name for name, status in self.waiting.items() if status == "missing"]
 
     @property
-    def unhealthy(self) -> List[str]:
+    def unhealthy(self) -> list[str]:
         """Services with instances of which none is ``up``."""
         return [name for name, status in self.waiting.items() if status not in ("missing", "unchecked")]
 
@@ -161,8 +160,8 @@ def error_of(
     message: str,
     *,
     retryable: bool = True,
-    request_id: Optional[str] = None,
-    retry_after_seconds: Optional[float] = None,
+    request_id: str | None = None,
+    retry_after_seconds: float | None = None,
 ) -> ManifestError:
     """An error of the class that belongs to its code."""
     return _CLASS_BY_CODE.get(code, ManifestError)(
@@ -177,7 +176,7 @@ def _is_own(body: Any) -> bool:
     return body["error"] in _CLASS_BY_CODE or ("request_id" in body and "retryable" in body)
 
 
-def _code_of_foreign(status: int, retry_after_seconds: Optional[float]) -> str:
+def _code_of_foreign(status: int, retry_after_seconds: float | None) -> str:
     """Proxies respond with 5xx when a member is away. Envoy sends 503 also if the member has received the request."""
     if status == 503 and retry_after_seconds is not None:
         return "service_unavailable"
@@ -204,7 +203,7 @@ def is_foreign(error: ManifestError) -> bool:
     return error.error_code == "not_found" or (not error.retryable and "url" in error.details)
 
 
-def error_in(status: int, body: Any, request_id: str, retry_after_seconds: Optional[float], url: str) -> ManifestError:
+def error_in(status: int, body: Any, request_id: str, retry_after_seconds: float | None, url: str) -> ManifestError:
     """The error in a response of the registry, or one that says that something else responded."""
     if not _is_own(body):
         message = f"{url} responded with status {status}, but not as a registry does. {_cause_of_foreign(status)}"

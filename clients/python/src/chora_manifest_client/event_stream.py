@@ -1,15 +1,14 @@
 """Server-Sent Events (HTML Standard, section 9.2) as one member sends them."""
 
-from __future__ import annotations
-
 import codecs
 import http.client
 import os
 import re
 import socket
 import ssl
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, List, Mapping, Optional
+from typing import Any
 
 from . import clock, green
 from .address import Address
@@ -32,7 +31,7 @@ class SentEvent:
 
     event: str
     data: str
-    id: Optional[str] = None
+    id: str | None = None
 
 
 class EventParser:
@@ -42,17 +41,17 @@ class EventParser:
         self._decoder = codecs.getincrementaldecoder("utf-8-sig")("replace")
         self._rest = ""
         self._event = ""
-        self._data: List[str] = []
-        self._id: Optional[str] = None
+        self._data: list[str] = []
+        self._id: str | None = None
         self._size_characters = 0
 
-    def take(self, piece: bytes) -> List[SentEvent]:
+    def take(self, piece: bytes) -> list[SentEvent]:
         """Returns the events that end in this piece.
 
         Raises:
             ValueError: an event is longer than any of a registry.
         """
-        events: List[SentEvent] = []
+        events: list[SentEvent] = []
         *lines, self._rest = _LINE_END.split(self._rest + self._decoder.decode(piece))
         for line in lines:
             self._size_characters += len(line)
@@ -68,7 +67,7 @@ class EventParser:
 
     def _take_field(self, line: str) -> None:
         name, _, value = line.partition(":")
-        value = value[1:] if value.startswith(" ") else value
+        value = value.removeprefix(" ")
         if name == "event":
             self._event = value
         elif name == "data":
@@ -84,11 +83,11 @@ class EventStream:
         self._address = address
         self._connection = connection
         self._parser = EventParser()
-        self._response: Optional[http.client.HTTPResponse] = None
+        self._response: http.client.HTTPResponse | None = None
         #: How long ``read`` has waited since the latest event. The program may need any time between two calls.
         self._waited_seconds = 0.0
 
-    def begin(self, target: str, headers: Mapping[str, str], timeout_seconds: float) -> Optional[HttpResponse]:
+    def begin(self, target: str, headers: Mapping[str, str], timeout_seconds: float) -> HttpResponse | None:
         """Sends the request and waits for the headers. Returns the response if it is not a stream of events.
 
         Raises:
@@ -109,7 +108,7 @@ class EventStream:
             message = f"no response from {self._address} ({reason_of(problem)})."
             raise error_of("service_unavailable", message) from problem
 
-    def read(self) -> List[SentEvent]:
+    def read(self) -> list[SentEvent]:
         """Waits for the next piece and returns the events that it completes, which may be none.
 
         Raises:

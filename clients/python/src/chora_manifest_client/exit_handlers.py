@@ -1,7 +1,5 @@
 """What happens to registered instances and waits when the program ends, or is asked to end by a signal."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import logging
@@ -11,9 +9,10 @@ import sys
 import threading
 import time
 from _thread import start_new_thread
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Callable, Iterator, List, Optional
+from typing import TYPE_CHECKING, Any
 
 from . import green
 from .end_reasons import reason_of_exception, reason_of_signal, uncaught_exception
@@ -41,13 +40,13 @@ class _SignalHandler(OwnHandler):
         super().__init__(self._on_signal, {number: previous})
         self._number = number
         self._previous = previous
-        self._registrations: List[ExitHandlers] = []
+        self._registrations: list[ExitHandlers] = []
         #: The program has not received the signal yet.
         self._is_delayed = False
         self._is_propagating = False
 
     @classmethod
-    def current(cls, number: int) -> Optional[_SignalHandler]:
+    def current(cls, number: int) -> _SignalHandler | None:
         """Sets the handler, unless it is set."""
         previous: Any = signal.getsignal(number)
         # Signals that are ignored stay ignored, as under nohup. A handler that is not from Python cannot be called.
@@ -77,7 +76,7 @@ class _SignalHandler(OwnHandler):
         handler: Any = signal.getsignal(self._number)
         return handler is not self
 
-    def _on_signal(self, _: int, frame: Optional[FrameType]) -> None:
+    def _on_signal(self, _: int, frame: FrameType | None) -> None:
         registrations = list(self._registrations)
         is_repeated = any(each.is_releasing or each.is_propagating for each in registrations)
         if not self._is_delayed:
@@ -89,7 +88,7 @@ class _SignalHandler(OwnHandler):
             self._is_delayed = True
             self.pass_on_delayed(frame)
 
-    def pass_on_delayed(self, frame: Optional[FrameType] = None) -> None:
+    def pass_on_delayed(self, frame: FrameType | None = None) -> None:
         """Lets the program handle the signal, as soon as no registration needs more time."""
         if not self._is_delayed or self.is_inherited:
             return
@@ -124,7 +123,7 @@ class _SignalHandler(OwnHandler):
         else:
             os.kill(os.getpid(), self._number)
 
-    def _pass_on(self, frame: Optional[FrameType]) -> None:
+    def _pass_on(self, frame: FrameType | None) -> None:
         call_handler(self._previous, self._number, frame)
 
 
@@ -136,7 +135,7 @@ class ExitHandlers:
         release: Callable[[], bool],
         give_back: Callable[[], object],
         handle_signals: bool,
-        note_reason: Callable[[Optional[str]], None] = lambda reason: None,
+        note_reason: Callable[[str | None], None] = lambda reason: None,
     ) -> None:
         """Prepares the handlers. ``while_registering`` installs them.
 
@@ -153,7 +152,7 @@ class ExitHandlers:
         self._earlier_exception = uncaught_exception()
         self._handle_signals = handle_signals
         self._is_active = False
-        self._signal_handlers: List[_SignalHandler] = []
+        self._signal_handlers: list[_SignalHandler] = []
         #: Signals are handled after the response has arrived. A deregistration before that could be overtaken by the
         #: registration.
         self.is_registering = False
@@ -242,7 +241,7 @@ class ExitHandlers:
             self.is_releasing = False
             self._pass_on_delayed(self._signal_handlers)
 
-    def _pass_on_delayed(self, handlers: List[_SignalHandler]) -> None:
+    def _pass_on_delayed(self, handlers: list[_SignalHandler]) -> None:
         for handler in handlers:
             handler.pass_on_delayed()
 
@@ -250,7 +249,7 @@ class ExitHandlers:
 class AsyncExitHandlers(ExitHandlers):
     """On a signal, the event loop continues. The program receives the signal after the instance is deregistered."""
 
-    _loop_signals: Optional[LoopSignals] = None
+    _loop_signals: LoopSignals | None = None
 
     def __init__(self, manager: AsyncHeartbeatManager, handle_signals: bool) -> None:
         super().__init__(manager.release, manager.give_back, handle_signals, manager.note_reason)

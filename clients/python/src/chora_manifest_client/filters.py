@@ -1,9 +1,8 @@
 """The filters of lists, caches and watches. The registry applies them."""
 
-from __future__ import annotations
-
 import re
-from typing import Any, Dict, Iterable, Mapping, Optional, TypedDict, Union
+from collections.abc import Iterable, Mapping
+from typing import Any, TypedDict
 
 from . import arguments
 from .environment_names import long_name
@@ -11,23 +10,23 @@ from .errors import ValidationError
 from .member import Query
 
 #: What the value of a key of the metadata can be compared with.
-MetadataValue = Union[str, int, float, bool, None]
+MetadataValue = str | int | float | bool | None
 
 
 class ChoiceFilters(TypedDict, total=False):
     """The filters that ``get_service`` takes beside its own arguments. See ``InstanceFilters``."""
 
-    status: Optional[str]
-    tag: Union[str, Iterable[str], None]
-    dependency: Optional[str]
-    interface: Optional[str]
-    version: Optional[str]
-    instance_id: Optional[str]
-    leader: Optional[bool]
-    source: Optional[str]
-    metadata: Optional[Mapping[str, MetadataValue]]
-    region: Optional[str]
-    owner: Optional[str]
+    status: str | None
+    tag: str | Iterable[str] | None
+    dependency: str | None
+    interface: str | None
+    version: str | None
+    instance_id: str | None
+    leader: bool | None
+    source: str | None
+    metadata: Mapping[str, MetadataValue] | None
+    region: str | None
+    owner: str | None
 
 
 class InstanceFilters(ChoiceFilters, total=False):
@@ -52,9 +51,9 @@ class InstanceFilters(ChoiceFilters, total=False):
         region, owner: short for these keys of the metadata.
     """
 
-    environment: Optional[str]
-    include_environment: Optional[str]
-    datacenter: Optional[str]
+    environment: str | None
+    include_environment: str | None
+    datacenter: str | None
 
 
 class Filters(InstanceFilters, total=False):
@@ -65,8 +64,8 @@ class Filters(InstanceFilters, total=False):
         service: one service, or several of which any may match. An empty list matches nothing.
     """
 
-    name: Optional[str]
-    service: Union[str, Iterable[str], None]
+    name: str | None
+    service: str | Iterable[str] | None
 
 
 _PLAIN = (
@@ -106,7 +105,7 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
     metadata = filters.get("metadata") or {}
     if not isinstance(metadata, Mapping):
         raise _invalid(f"metadata must be a mapping from key to value; got {type(metadata).__name__}.", "metadata")
-    conditions: Dict[str, MetadataValue] = dict(metadata)
+    conditions: dict[str, MetadataValue] = dict(metadata)
     if not all(isinstance(key, str) for key in conditions):
         raise _invalid("The keys of metadata must be strings.", "metadata")
     for name in _METADATA:
@@ -121,12 +120,12 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
     return encodable(tuple(query))
 
 
-def datacenter_query(datacenter: Optional[str]) -> Query:
+def datacenter_query(datacenter: str | None) -> Query:
     """Returns the query parameters of a call whose only filter is ``datacenter``."""
     return () if datacenter is None else filter_query({"datacenter": datacenter})
 
 
-def choice_query(datacenter: Optional[str], filters: Mapping[str, Any]) -> Query:
+def choice_query(datacenter: str | None, filters: Mapping[str, Any]) -> Query:
     """Returns the query parameters of ``get_service``."""
     return filter_query({**filters, "datacenter": datacenter}, InstanceFilters) if filters else datacenter_query(datacenter)
 
@@ -137,7 +136,7 @@ def conditions_of(query: Query) -> str:
     return f" with {conditions}" if conditions else ""
 
 
-def query_of(**parameters: Optional[str]) -> Query:
+def query_of(**parameters: str | None) -> Query:
     """The query parameters that are not ``None``."""
     return encodable(tuple((key, value) for key, value in parameters.items() if value is not None))
 
@@ -156,7 +155,7 @@ def matches_nothing(query: Query) -> bool:
     return _NOTHING in query
 
 
-def text_of(value: Any) -> Optional[str]:
+def text_of(value: Any) -> str | None:
     """A value of the metadata as the registry, a program in JavaScript, writes it. ``None`` if it cannot be compared."""
     if isinstance(value, str):
         return value
@@ -168,7 +167,7 @@ def text_of(value: Any) -> Optional[str]:
         return None
     text = repr(float(value))
     # The two languages write numbers from 1e16 on and below 1e-4 in different ways.
-    return None if "e" in text or "n" in text else text[:-2] if text.endswith(".0") else text
+    return None if "e" in text or "n" in text else text.removesuffix(".0")
 
 
 def _invalid(message: str, field: str) -> ValidationError:

@@ -5,10 +5,7 @@
 >>> await http.get("http://billing/invoices/7")
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import Optional
 
 import aiohttp
 from yarl import URL
@@ -52,7 +49,7 @@ class ServiceMiddleware:
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: Optional[str] = None,
+        zone: str | None = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
     ) -> None:

@@ -5,11 +5,10 @@
 >>> http.get("http://billing/invoices/7", timeout=2)
 """
 
-from __future__ import annotations
-
 import socket
 import traceback
-from typing import Any, Iterator, Optional
+from collections.abc import Iterator
+from typing import Any
 from urllib.parse import urlsplit
 
 import requests
@@ -49,7 +48,7 @@ class ServiceAdapter(HTTPAdapter):
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: Optional[str] = None,
+        zone: str | None = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
         pool_connections: int = 100,

@@ -4,13 +4,12 @@ Python's fork hooks are not enough: uWSGI forks without running them, and under 
 ``check`` before it uses something that a parent may have created, and background work runs in a ``daemon_thread``.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time
 import weakref
-from typing import Any, Callable, Dict, List, Protocol, Tuple
+from collections.abc import Callable
+from typing import Any, Protocol
 
 from . import green
 
@@ -20,16 +19,16 @@ class _Forgetful(Protocol):
         """Called in the child."""
 
 
-_watched: "weakref.WeakSet[Any]" = weakref.WeakSet()
+_watched: weakref.WeakSet[Any] = weakref.WeakSet()
 
 #: The process to which the state of the watched objects belongs.
 _owner_pid = os.getpid()
 
 #: By process id, a lock that no parent can have held, and the objects that still have the state of the parent.
-_resets: Dict[int, Tuple[Any, List[_Forgetful]]] = {}
+_resets: dict[int, tuple[Any, list[_Forgetful]]] = {}
 
 #: By thread id, the process that started each daemon thread that is a greenlet.
-_greenlet_pids: Dict[int, int] = {}
+_greenlet_pids: dict[int, int] = {}
 
 
 def watch(forgetful: _Forgetful) -> None:

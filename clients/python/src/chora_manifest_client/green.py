@@ -1,9 +1,8 @@
 """Support for gevent, whose monkey patches turn threads into greenlets. The client never imports gevent itself."""
 
-from __future__ import annotations
-
 import sys
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 
 def is_patched(module: str) -> bool:
@@ -28,5 +27,5 @@ def spawn(task: Callable[[], None]) -> None:
 
 
 def wait_readable(descriptor: int, seconds: float) -> None:
-    """Lets other greenlets run until the socket has data. Raises ``socket.timeout`` if none arrives in time."""
+    """Lets other greenlets run until the socket has data. Raises ``TimeoutError`` if none arrives in time."""
     sys.modules["gevent.socket"].wait_read(descriptor, seconds)

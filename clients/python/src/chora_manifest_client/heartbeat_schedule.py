@@ -1,13 +1,12 @@
 """The time between heartbeats, their counts, and the hooks of the program."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import logging
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Awaitable, Callable, Iterable, List, Optional, Union
+from typing import Any
 
 from .environment import system_random
 from .kept_registration import Beat
@@ -26,16 +25,16 @@ _SUPERSEDED = (
 )
 
 #: The asynchronous manager awaits coroutines. The other one ignores the result.
-HookResult = Union[None, Awaitable[None]]
+HookResult = Awaitable[None] | None
 
 
 @dataclass(frozen=True)
 class HeartbeatHooks:
     """Functions of the program."""
 
-    on_failure: Optional[Callable[[Exception, int], HookResult]] = None
-    on_recovered: Optional[Callable[[int], HookResult]] = None
-    on_reregistered: Optional[Callable[[str], HookResult]] = None
+    on_failure: Callable[[Exception, int], HookResult] | None = None
+    on_recovered: Callable[[int], HookResult] | None = None
+    on_reregistered: Callable[[str], HookResult] | None = None
 
 
 class HeartbeatSchedule:
@@ -59,7 +58,7 @@ class HeartbeatSchedule:
         self.failures = 0
         self.consecutive_failures = 0
         self.reregistrations = 0
-        self.last_error: Optional[Exception] = None
+        self.last_error: Exception | None = None
         self._is_superseded = False
 
     def first_delay_seconds(self, interval_seconds: float) -> float:
@@ -74,9 +73,9 @@ class HeartbeatSchedule:
             return backoff_seconds * (0.75 + self._chance() / 4)
         return interval_seconds * (0.9 + self._chance() / 10)
 
-    def note(self, beat: Beat) -> List[Callable[[], Any]]:
+    def note(self, beat: Beat) -> list[Callable[[], Any]]:
         """Counts and logs a heartbeat. Returns the calls of the hooks."""
-        calls: List[Callable[[], Any]] = []
+        calls: list[Callable[[], Any]] = []
         on_failure, on_recovered, on_reregistered = (
             self._hooks.on_failure,
             self._hooks.on_recovered,
@@ -134,7 +133,7 @@ class HeartbeatSchedule:
                 self.hook_failed(problem)
 
 
-def _log(level: int, message: str, *details: Any, problem: Optional[BaseException] = None) -> None:
+def _log(level: int, message: str, *details: Any, problem: BaseException | None = None) -> None:
     """The heartbeats continue if a logging handler of the program raises an exception."""
     with suppress(Exception):
         _logger.log(level, message, *details, exc_info=problem)

@@ -1,12 +1,11 @@
 """Heartbeats in the background, from a thread."""
 
-from __future__ import annotations
-
 import json
 import os
 import queue
 import threading
-from typing import Any, Callable, Optional
+from collections.abc import Callable
+from typing import Any
 
 from . import arguments, fork_safety
 from .client_parts import ClientParts
@@ -30,12 +29,12 @@ class HeartbeatManagerBase:
         client: ClientParts,
         service_name: str,
         instance_id: str,
-        interval: Optional[float] = None,
+        interval: float | None = None,
         *,
-        on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
-        on_recovered: Optional[Callable[[int], HookResult]] = None,
-        on_reregistered: Optional[Callable[[str], HookResult]] = None,
-        lead: Optional[Lead] = None,
+        on_failure: Callable[[Exception, int], HookResult] | None = None,
+        on_recovered: Callable[[int], HookResult] | None = None,
+        on_reregistered: Callable[[str], HookResult] | None = None,
+        lead: Lead | None = None,
     ) -> None:
         """Prepares heartbeats for an instance that ``client`` has registered; ``start`` begins them.
 
@@ -67,7 +66,7 @@ class HeartbeatManagerBase:
         self._schedule = HeartbeatSchedule(str(self._kept), instance_id, hooks)
         #: Of a first registration that is repeated.
         self.first_attempts = HeartbeatSchedule(str(self._kept), instance_id, hooks, action="registration")
-        self._owner_pid: Optional[int] = None
+        self._owner_pid: int | None = None
 
     @property
     def service_name(self) -> str:
@@ -104,7 +103,7 @@ class HeartbeatManagerBase:
         return self._schedule.reregistrations
 
     @property
-    def last_error(self) -> Optional[Exception]:
+    def last_error(self) -> Exception | None:
         """The error of the latest heartbeat that failed."""
         return self._schedule.last_error
 
@@ -119,7 +118,7 @@ class HeartbeatManagerBase:
         return self.leader_token is not None
 
     @property
-    def leader_token(self) -> Optional[int]:
+    def leader_token(self) -> int | None:
         """The fencing token of the current term, or ``None`` if the instance does not lead now."""
         grant = self._kept.held_grant
         return None if grant is None else grant.fencing_token
@@ -127,7 +126,7 @@ class HeartbeatManagerBase:
     def _resign(self) -> bool:
         return self._kept.candidacy is not None and self._kept.candidacy.resign()
 
-    def note_reason(self, reason: Optional[str]) -> None:
+    def note_reason(self, reason: str | None) -> None:
         """Sets the reason that the history will show for the deregistration, unless an earlier call has set one.
 
         Raises:
@@ -153,7 +152,7 @@ class HeartbeatManagerBase:
         """Whether this process has started the heartbeats. In a forked child, the instance belongs to the parent."""
         return self._owner_pid == os.getpid()
 
-    def _begin(self, runner: Optional[LeadRunner]) -> None:
+    def _begin(self, runner: LeadRunner | None) -> None:
         if self.is_owner:
             message = f"The heartbeats of {self._kept} can start only once. Create another manager, or call registered() again."
             raise ManifestError("already_started", message)
@@ -187,7 +186,7 @@ class HeartbeatManager(HeartbeatManagerBase):
     instance over, for programs that fork to become daemons.
     """
 
-    _thread: Optional[threading.Thread] = None
+    _thread: threading.Thread | None = None
 
     def start(self) -> None:
         """Starts the heartbeats. The registration counts as the first one.
@@ -198,7 +197,7 @@ class HeartbeatManager(HeartbeatManagerBase):
         self._begin(None if self._lead is None else LeadRunner(self._lead))
         # A queue and not an event, because a signal handler may interrupt any line.
         # ``None`` stops the thread, and ``True`` asks for a heartbeat at once.
-        self._bell: "queue.SimpleQueue[Optional[bool]]" = queue.SimpleQueue()
+        self._bell: queue.SimpleQueue[bool | None] = queue.SimpleQueue()
         self._thread = fork_safety.daemon_thread(self._run, f"heartbeat-{self._kept}")
         try:
             self._thread.start()
@@ -235,11 +234,11 @@ class HeartbeatManager(HeartbeatManagerBase):
         """Whether this process is sending heartbeats."""
         return self.is_owner and self._thread is not None and self._thread.is_alive()
 
-    def __enter__(self) -> "HeartbeatManager":
+    def __enter__(self) -> HeartbeatManager:
         self.start()
         return self
 
-    def __exit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+    def __exit__(self, kind: object = None, error: BaseException | None = None, *_: Any) -> None:
         self.note_reason(reason_of_exception(error))
         self.stop()
 

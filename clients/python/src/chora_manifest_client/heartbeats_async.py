@@ -1,19 +1,18 @@
 """Heartbeats in the background, from an event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
+from collections.abc import Callable
 from concurrent.futures import Future, wait
 from contextlib import suppress
-from typing import Any, Callable, List, Optional, cast
+from typing import Any, cast
 
 from .call_threads import in_own_thread
 from .client_parts import AsyncClientParts
 from .end_reasons import reason_of_exception
 from .errors import ManifestError
-from .heartbeats import HeartbeatManagerBase
 from .heartbeat_schedule import HookResult
+from .heartbeats import HeartbeatManagerBase
 from .kept_registration import Beat
 from .locks.term import AsyncLead, AsyncLeadRunner
 
@@ -39,12 +38,12 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         client: AsyncClientParts,
         service_name: str,
         instance_id: str,
-        interval: Optional[float] = None,
+        interval: float | None = None,
         *,
-        on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
-        on_recovered: Optional[Callable[[int], HookResult]] = None,
-        on_reregistered: Optional[Callable[[str], HookResult]] = None,
-        lead: Optional[AsyncLead] = None,
+        on_failure: Callable[[Exception, int], HookResult] | None = None,
+        on_recovered: Callable[[int], HookResult] | None = None,
+        on_reregistered: Callable[[str], HookResult] | None = None,
+        lead: AsyncLead | None = None,
     ) -> None:
         super().__init__(
             client,
@@ -58,7 +57,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         )
         self._async_lead = lead
         self._threads = client._heartbeat_threads
-        self._task: "Optional[asyncio.Task[None]]" = None
+        self._task: asyncio.Task[None] | None = None
 
     __init__.__doc__ = HeartbeatManagerBase.__init__.__doc__
 
@@ -70,7 +69,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         """
         self._begin(None if self._async_lead is None else AsyncLeadRunner(self._async_lead))
         loop = asyncio.get_running_loop()
-        self._bell: "asyncio.Future[None]" = loop.create_future()
+        self._bell: asyncio.Future[None] = loop.create_future()
         self._task = loop.create_task(self._run())
 
     async def stop(self, deregister: bool = True) -> None:
@@ -86,11 +85,11 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         self._kept.end()
         if not self._bell.done():
             self._bell.set_result(None)
-        released: "List[Future[Any]]" = [self.release_in_thread()] if deregister else []
+        released: list[Future[Any]] = [self.release_in_thread()] if deregister else []
         if not deregister and self._kept.candidacy is not None:
             released.append(in_own_thread(self._kept.withdraw, "manifest-handover"))
         task.cancel()
-        ending: "List[asyncio.Future[Any]]" = [task, *(asyncio.wrap_future(each) for each in released)]
+        ending: list[asyncio.Future[Any]] = [task, *(asyncio.wrap_future(each) for each in released)]
         try:
             await asyncio.wait(ending)
         except asyncio.CancelledError:
@@ -102,7 +101,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         """See ``HeartbeatManager.resign``."""
         return await asyncio.wrap_future(in_own_thread(self._resign, "manifest-handover"))
 
-    def release_in_thread(self) -> "Future[bool]":
+    def release_in_thread(self) -> Future[bool]:
         """Deregisters without blocking the event loop. Raises nothing."""
         try:
             if self._kept.candidacy is not None:
@@ -111,7 +110,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             return self._threads.submit(self._kept.release)
         except (ManifestError, RuntimeError):
             # No thread can start, or the client is closed. Then this sends nothing, and logs that.
-            released: "Future[bool]" = Future()
+            released: Future[bool] = Future()
             released.set_result(self._kept.release())
             return released
 
@@ -120,11 +119,11 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         """Whether this process is sending heartbeats."""
         return self.is_owner and self._task is not None and not self._task.done()
 
-    async def __aenter__(self) -> "AsyncHeartbeatManager":
+    async def __aenter__(self) -> AsyncHeartbeatManager:
         await self.start()
         return self
 
-    async def __aexit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+    async def __aexit__(self, kind: object = None, error: BaseException | None = None, *_: Any) -> None:
         self.note_reason(reason_of_exception(error))
         await self.stop()
 
@@ -144,7 +143,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
 
     async def _is_stopped_within(self, seconds: float) -> bool:
         loop = asyncio.get_running_loop()
-        woken: "asyncio.Future[None]" = loop.create_future()
+        woken: asyncio.Future[None] = loop.create_future()
 
         def wake() -> None:
             with suppress(RuntimeError):  # the loop is closed

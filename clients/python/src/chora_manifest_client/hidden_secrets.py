@@ -1,14 +1,12 @@
 """Reads show a mark in place of a password or a token in an address. This client never sends that mark."""
 
-from __future__ import annotations
-
 import re
-from typing import Dict, Mapping, Optional
+from collections.abc import Mapping
 
 _MARK = "(hidden)"
 
 
-def with_own_secrets(shown: Mapping[str, str], own: Mapping[str, Optional[str]]) -> Dict[str, str]:
+def with_own_secrets(shown: Mapping[str, str], own: Mapping[str, str | None]) -> dict[str, str]:
     """Replaces each address of a record that has a hidden part by this client's own address, or else omits it."""
     whole = {kind: own.get(kind) if _MARK in address else address for kind, address in shown.items()}
     return {kind: address for kind, address in whole.items() if address is not None}

@@ -1,21 +1,13 @@
 """The blocking calls that ask about the past."""
 
-from __future__ import annotations
-
-import sys
-from typing import TYPE_CHECKING, Iterable, Optional, Union, cast
+from collections.abc import Iterable
+from typing import Unpack, cast
 
 from . import arguments
 from .filters import Filters, filter_query, matches_nothing, query_of
 from .member import Request
 from .records import Explanation, HistoryPage
 from .registry_calls import RegistryCalls
-
-# Frameworks read the types of functions at run time.
-if sys.version_info >= (3, 11):
-    from typing import Unpack
-elif TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 
 class HistoryCalls:
@@ -26,14 +18,14 @@ class HistoryCalls:
     def history(
         self,
         *,
-        type: Union[str, Iterable[str], None] = None,
-        since: Optional[str] = None,
-        until: Optional[str] = None,
-        before: Optional[int] = None,
+        type: str | Iterable[str] | None = None,
+        since: str | None = None,
+        until: str | None = None,
+        before: int | None = None,
         grouped: bool = False,
         limit: int = 100,
         cluster_events: bool = False,
-        consistency: Optional[str] = None,
+        consistency: str | None = None,
         **filters: Unpack[Filters],
     ) -> HistoryPage:
         """Returns past changes, latest first, and how many there were over time.
@@ -79,7 +71,7 @@ class HistoryCalls:
         return cast(HistoryPage, self._calls.call(request).content)
 
     def why(
-        self, name: str, *, at: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+        self, name: str, *, at: str | None = None, environment: str | None = None, consistency: str | None = None
     ) -> Explanation:
         """Explains the current or latest outage of a service from the history.
 

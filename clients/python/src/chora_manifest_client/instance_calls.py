@@ -1,10 +1,8 @@
 """The calls that register an instance, keep it registered, change it and remove it."""
 
-from __future__ import annotations
-
 import secrets
-import sys
-from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Optional, Tuple
+from collections.abc import Callable, Mapping
+from typing import Any, Unpack
 
 from . import arguments
 from .errors import ValidationError
@@ -19,12 +17,6 @@ from .records import ServiceRecord
 from .registered import RegisteredInstance
 from .registry_calls import RegistryCalls
 from .request_types import OptionalFields
-
-# At run time, too: frameworks read the types of functions.
-if sys.version_info >= (3, 11):
-    from typing import Unpack
-elif TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 #: For services that do not state a version.
 UNSTATED_VERSION = "0.0.0"
@@ -42,11 +34,11 @@ class InstanceCalls:
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Optional[Mapping[str, str]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
+        interfaces: Mapping[str, str] | None = None,
+        metadata: Mapping[str, Any] | None = None,
         *,
-        instance_id: Optional[str] = None,
-        ttl: Optional[Mapping[str, float]] = None,
+        instance_id: str | None = None,
+        ttl: Mapping[str, float] | None = None,
         **fields: Unpack[OptionalFields],
     ) -> str:
         """Registers an instance of a service. It stays registered while it sends heartbeats, every 10 seconds by default.
@@ -94,16 +86,16 @@ class InstanceCalls:
         self,
         name: str,
         version: str = UNSTATED_VERSION,
-        interfaces: Optional[Mapping[str, str]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
+        interfaces: Mapping[str, str] | None = None,
+        metadata: Mapping[str, Any] | None = None,
         *,
-        instance_id: Optional[str] = None,
-        ttl: Optional[Mapping[str, float]] = None,
-        lead: Optional[Lead] = None,
-        interval: Optional[float] = None,
-        on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
-        on_recovered: Optional[Callable[[int], HookResult]] = None,
-        on_reregistered: Optional[Callable[[str], HookResult]] = None,
+        instance_id: str | None = None,
+        ttl: Mapping[str, float] | None = None,
+        lead: Lead | None = None,
+        interval: float | None = None,
+        on_failure: Callable[[Exception, int], HookResult] | None = None,
+        on_recovered: Callable[[int], HookResult] | None = None,
+        on_reregistered: Callable[[str], HookResult] | None = None,
         handle_signals: bool = False,
         keep_trying: bool = False,
         **fields: Unpack[OptionalFields],
@@ -147,7 +139,7 @@ class InstanceCalls:
         )
         return RegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
-    def heartbeat(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> Optional[int]:
+    def heartbeat(self, name: str, instance_id: str, lease_id: int | None = None) -> int | None:
         """Renews the lease of an instance, which is ``up`` then, unless its checks say otherwise.
 
         Args:
@@ -170,10 +162,10 @@ class InstanceCalls:
         name: str,
         instance_id: str,
         *,
-        version: Optional[str] = None,
-        interfaces: Optional[Mapping[str, Optional[str]]] = None,
-        metadata: Optional[Mapping[str, Any]] = None,
-        lease_id: Optional[int] = None,
+        version: str | None = None,
+        interfaces: Mapping[str, str | None] | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        lease_id: int | None = None,
     ) -> ServiceRecord:
         """Changes parts of an instance, such as its tags. It keeps its lease, and everything else stays as it is.
 
@@ -196,7 +188,7 @@ class InstanceCalls:
         changes = _given(version, interfaces=interfaces, metadata=metadata)
         return self._leases.update(name, instance_id, changes, lease_id)
 
-    def deregister(self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None) -> None:
+    def deregister(self, name: str, instance_id: str, lease_id: int | None = None, *, reason: str | None = None) -> None:
         """Removes an instance. Repeating this is no error, and leaves a successor of this client's own instance listed.
 
         Args:
@@ -233,7 +225,7 @@ class InstanceCalls:
             return bool(self._calls.call(request).content["resigned"])
 
 
-def kept_election(fields: OptionalFields, lead: object) -> Dict[str, Any]:
+def kept_election(fields: OptionalFields, lead: object) -> dict[str, Any]:
     """Returns the optional fields of a kept registration, in which a candidate confirms its handovers by default."""
     candidate, confirms_handover = fields.get("candidate"), fields.get("confirms_handover")
     if lead is not None and not candidate:
@@ -244,12 +236,12 @@ def kept_election(fields: OptionalFields, lead: object) -> Dict[str, Any]:
 def registration_body(
     name: str,
     version: str,
-    interfaces: Optional[Mapping[str, str]],
-    metadata: Optional[Mapping[str, Any]],
-    instance_id: Optional[str],
-    ttl: Optional[Mapping[str, float]],
+    interfaces: Mapping[str, str] | None,
+    metadata: Mapping[str, Any] | None,
+    instance_id: str | None,
+    ttl: Mapping[str, float] | None,
     optional: Mapping[str, Any],
-) -> Tuple[str, bytes]:
+) -> tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
     name = arguments.service_name(name)
     if not interfaces:
@@ -261,9 +253,9 @@ def registration_body(
     return own_id, arguments.json_body({"name": name, "id": own_id, **fields, **fields_to_send(optional)})
 
 
-def _given(version: Optional[str], **objects: Optional[Mapping[str, Any]]) -> Dict[str, Any]:
+def _given(version: str | None, **objects: Mapping[str, Any] | None) -> dict[str, Any]:
     """The fields that are not ``None``."""
-    fields: Dict[str, Any] = {} if version is None else {"version": version}
+    fields: dict[str, Any] = {} if version is None else {"version": version}
     for field, value in objects.items():
         if value is None:
             continue

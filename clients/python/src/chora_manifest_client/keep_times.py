@@ -1,7 +1,5 @@
 """How long a cache keeps instances that the registry does not confirm."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 
@@ -16,14 +14,14 @@ class KeepTimes(NamedTuple):
     idle: float = 300.0
 
     @classmethod
-    def all_of(cls, seconds: float) -> "KeepTimes":
+    def all_of(cls, seconds: float) -> KeepTimes:
         return cls(seconds, seconds, seconds)
 
     def idle_limit(self, is_full: bool) -> float:
         """A cache with room keeps what is rarely read, because the next read may come during an outage."""
         return self.idle if is_full else self.outage
 
-    def after_loss(self, confirmed_at: float, now: float) -> "Kept":
+    def after_loss(self, confirmed_at: float, now: float) -> Kept:
         """A loss of data often ends a long outage, and services can only register again once the new cluster runs. So their
         time counts from now."""
         return Kept(confirmed_at, min(now + self.loss, confirmed_at + self.outage))

@@ -1,12 +1,11 @@
 """One instance that stays registered. The managers decide when and where heartbeats are sent."""
 
-from __future__ import annotations
-
 import json
 import logging
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
-from typing import Callable, ContextManager, Iterator, Optional
+from typing import ContextManager
 
 from .errors import LeaseMismatchError, ManifestError, ServiceNotFoundError
 from .leases import Leases, Registration
@@ -27,7 +26,7 @@ _MAX_END_SECONDS = 3.0
 class Beat:
     """The result of one heartbeat."""
 
-    error: Optional[Exception] = None
+    error: Exception | None = None
     #: The registry no longer listed the instance, and it is registered again.
     is_reregistered: bool = False
     #: Another process has registered the instance. Only the first of these results has an error.
@@ -46,16 +45,16 @@ class KeptRegistration:
         # The client remembers a limited number of registrations. This one is needed to register again.
         self.registration = leases.registration_of(name, instance_id)
         self._is_ending = False
-        self._reason: Optional[str] = None
-        self._superseded_lease_id: Optional[int] = None
+        self._reason: str | None = None
+        self._superseded_lease_id: int | None = None
         self._planned_seconds = 0.0
         self._wake: Callable[[], object] = lambda: None
         self._is_urgent = False
-        self._runner: Optional[LeadRunner] = None
+        self._runner: LeadRunner | None = None
         #: The value of ``confirms_handover`` when the heartbeats began, or ``None`` if the instance was no candidate then.
-        self._confirms_handover: Optional[bool] = None
+        self._confirms_handover: bool | None = None
         #: It exists from the first moment at which the instance is both kept and registered as a candidate.
-        self.candidacy: Optional[Candidacy] = None
+        self.candidacy: Candidacy | None = None
 
     @property
     def interval_seconds(self) -> float:
@@ -70,7 +69,7 @@ class KeptRegistration:
         return registration is not None and registration.lease_id == self._superseded_lease_id
 
     @property
-    def held_grant(self) -> Optional[Grant]:
+    def held_grant(self) -> Grant | None:
         """The grant of the current term, or ``None`` if the instance does not lead now."""
         return None if self.candidacy is None else self.candidacy.held_grant
 
@@ -107,7 +106,7 @@ class KeptRegistration:
                 return Beat(is_last=True)
             return self._register_again(lease_id, limit_seconds)
 
-    def _renew(self, registration: Optional[Registration], limit_seconds: float) -> None:
+    def _renew(self, registration: Registration | None, limit_seconds: float) -> None:
         lease_id = None if registration is None else registration.lease_id
         sent_at = self._leases.calls.environment.monotonic()
         try:
@@ -117,11 +116,11 @@ class KeptRegistration:
             raise
         self._note_heartbeat(registration, sent_at, token)
 
-    def _note_heartbeat(self, registration: Optional[Registration], sent_at: float, token: Optional[int]) -> None:
+    def _note_heartbeat(self, registration: Registration | None, sent_at: float, token: int | None) -> None:
         if self.candidacy is not None:
             self.candidacy.note_heartbeat(sent_at, token, registration and registration.term_seconds or None)
 
-    def _register_again(self, lease_id: Optional[int], limit_seconds: float) -> Beat:
+    def _register_again(self, lease_id: int | None, limit_seconds: float) -> Beat:
         last = self._latest()
         if last is None or last.lease_id != lease_id:
             return Beat()  # the program has just registered it again, with another lease
@@ -137,11 +136,11 @@ class KeptRegistration:
         """Prevents that the instance is registered again."""
         self._is_ending = True
 
-    def note_reason(self, reason: Optional[str]) -> None:
+    def note_reason(self, reason: str | None) -> None:
         """Sets the reason of the deregistration. The first reason stays: an exception after a signal is only its effect."""
         self._reason = self._reason or reason
 
-    def begin(self, runner: Optional[LeadRunner] = None) -> None:
+    def begin(self, runner: LeadRunner | None = None) -> None:
         """Takes over the instance from an earlier manager or, in a forked child, from the parent."""
         self._is_ending = False
         self._runner, self.candidacy = runner, None
@@ -160,14 +159,14 @@ class KeptRegistration:
             self.candidacy.start(term_seconds)
         self._hurry()
 
-    def _lease_id(self) -> Optional[int]:
+    def _lease_id(self) -> int | None:
         return None if self.registration is None else self.registration.lease_id
 
     def _hurry(self) -> None:
         self._is_urgent = True
         self._wake()
 
-    def needs_handover(self, asked: Optional[bool]) -> bool:
+    def needs_handover(self, asked: bool | None) -> bool:
         """Whether a new registration as a candidate must get ``confirms_handover``. ``asked`` is the program's own value."""
         if self._is_ending or self._confirms_handover is False:
             return False
@@ -260,7 +259,7 @@ class KeptRegistration:
         leases, key = self._leases, (self.name, self.instance_id)
         return leases.was_deregistered(*key) or leases.is_replaced(*key, self)
 
-    def _latest(self) -> Optional[Registration]:
+    def _latest(self) -> Registration | None:
         self.registration = self._leases.registration_of(self.name, self.instance_id) or self.registration
         return self.registration
 

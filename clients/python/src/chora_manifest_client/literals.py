@@ -3,8 +3,6 @@
 The records and most calls declare these values as ``str``, because programs pass variables of that type to them.
 """
 
-from __future__ import annotations
-
 from typing import Literal, cast
 
 from .records import ServiceRecord

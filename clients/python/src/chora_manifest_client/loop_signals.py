@@ -1,12 +1,10 @@
 """Signals that the program handles with ``loop.add_signal_handler``."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 import socket
-from typing import Callable, Optional
+from collections.abc import Callable
 
 
 class LoopSignals:
@@ -16,7 +14,7 @@ class LoopSignals:
     ``registered_async`` runs, this reads them instead. All methods are called in the main thread.
     """
 
-    _current: "Optional[LoopSignals]" = None
+    _current: LoopSignals | None = None
 
     def __init__(self, loop: asyncio.AbstractEventLoop, is_withheld: Callable[[int], bool]) -> None:
         self._loop = loop
@@ -30,7 +28,7 @@ class LoopSignals:
         loop.add_reader(self._reading, self._on_signals)
 
     @classmethod
-    def enter(cls, loop: asyncio.AbstractEventLoop, is_withheld: Callable[[int], bool]) -> "LoopSignals":
+    def enter(cls, loop: asyncio.AbstractEventLoop, is_withheld: Callable[[int], bool]) -> LoopSignals:
         """Called at the beginning of a block."""
         current = cls._current
         if current is None or current._loop is not loop:

@@ -1,11 +1,10 @@
 """One member of the registry over REST. Each call is a single attempt; ``RegistryCalls`` repeats it at another member."""
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any, Callable, Dict, Iterator, Mapping, Optional, Tuple, cast
+from typing import Any, cast
 from urllib.parse import urlencode
 
 from . import clock
@@ -19,7 +18,7 @@ from .event_stream import EventStream
 from .plaintext import PlaintextGuard
 
 #: Names and values of a query string.
-Query = Tuple[Tuple[str, str], ...]
+Query = tuple[tuple[str, str], ...]
 
 _STATUS_LIMIT_SECONDS = 2.0
 
@@ -31,13 +30,13 @@ class Request:
     method: str
     path: str
     query: Query = ()
-    body: Optional[bytes] = None
+    body: bytes | None = None
     #: An error status whose body is a result all the same.
-    expects: Optional[int] = None
+    expects: int | None = None
     #: Fields that the object in the response of a registry has. Other servers can respond to anything with status 200.
-    returns: Tuple[str, ...] = ()
+    returns: tuple[str, ...] = ()
     #: The registry carries out requests with the same key and body once.
-    idempotency_key: Optional[str] = None
+    idempotency_key: str | None = None
     #: The registry responds with ``not_found`` if the subject of the request does not exist.
     may_miss: bool = False
     #: A long poll gets this much more time for each attempt.
@@ -117,7 +116,7 @@ class Member:
         except NotHttpError as problem:
             raise error_of("not_found", f"{problem}.", request_id=request_id, retryable=False) from problem
 
-    def status(self, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS) -> Dict[str, Any]:
+    def status(self, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS) -> dict[str, Any]:
         """The members of the cluster, as this one knows them."""
         return self._ask(Request("GET", "/v1/cluster", returns=("members",)), headers, limit_seconds)
 
@@ -136,10 +135,10 @@ class Member:
 
     def _ask(
         self, request: Request, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS
-    ) -> Dict[str, Any]:
+    ) -> dict[str, Any]:
         while True:
             try:
-                return cast(Dict[str, Any], self.send(request, headers, limit_seconds).content)
+                return cast(dict[str, Any], self.send(request, headers, limit_seconds).content)
             except StaleConnectionError:
                 continue
 
@@ -196,7 +195,7 @@ def _is_whole(request: Request, status: int, content: Any) -> bool:
     return not request.returns or (isinstance(content, dict) and all(field in content for field in request.returns))
 
 
-def user_agent() -> Dict[str, str]:
+def user_agent() -> dict[str, str]:
     """The headers of every request."""
     return {"User-Agent": f"chora-manifest-client/{__version__}"}
 

@@ -1,11 +1,10 @@
 """The members that a client knows, and which one it uses."""
 
-from __future__ import annotations
-
 import functools
 import logging
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Callable, Container, Iterable, Mapping, Optional, Sequence
+from typing import Any
 
 from .address import Address, parse_addresses
 from .environment import Environment
@@ -45,7 +44,7 @@ class KnownMember:
     #: Named by the user, and not found through another member.
     is_given: bool
     #: The member's name in the cluster, if known.
-    node: Optional[str] = None
+    node: str | None = None
     #: False for a discovered address after a failure: another registry may have it by now. See ``prove``.
     is_proven: bool = True
     #: Failures in a row.
@@ -85,11 +84,11 @@ class Members:
         self._members: Sequence[KnownMember] = ()
         self._discover_at = float("-inf")
         self._is_discovering = False
-        self._identity: Optional[str] = None  #: of the cluster that the given addresses belong to
+        self._identity: str | None = None  #: of the cluster that the given addresses belong to
         #: How often the given addresses led to another cluster, as after a restore.
         self.cluster_changes = 0
         #: The environment that the client has at any address, by its own setting.
-        self.own_environment: Optional[str] = None
+        self.own_environment: str | None = None
         self._is_closed = False
         self._outage_ends_at = float("-inf")
         for address in addresses:
@@ -151,7 +150,7 @@ class Members:
         if not self.is_outage:
             self._outage_ends_at = self._environment.monotonic() + _OUTAGE_SECONDS
 
-    def failed(self, known: KnownMember, sent_at: float, error: Optional[ManifestError] = None) -> None:
+    def failed(self, known: KnownMember, sent_at: float, error: ManifestError | None = None) -> None:
         """The member could not serve a request.
 
         Args:
@@ -293,7 +292,7 @@ class Members:
         except ManifestError:
             pass  # repeated with the next discovery
 
-    def _try_address(self, address: Address, node: Optional[str], through: KnownMember) -> None:
+    def _try_address(self, address: Address, node: str | None, through: KnownMember) -> None:
         """Members often advertise an address such as ``localhost``, which can be another registry here."""
         is_as_safe = address.scheme == "https" or through.address.scheme != "https"
         if not is_as_safe or _is_elsewhere(address, through) or any(known.address == address for known in self._members):
@@ -332,20 +331,20 @@ class Members:
             known.member.connections.forget_after_fork()
 
 
-def _is_elsewhere(address: Optional[Address], through: KnownMember) -> bool:
+def _is_elsewhere(address: Address | None, through: KnownMember) -> bool:
     """Members in containers advertise localhost. On another machine this is a different program, which could copy the public
     identity of the cluster and collect tokens."""
     return address is not None and address.is_loopback and not through.address.is_loopback
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def _warn_of_localhost(used: Address) -> None:
     """Once in the life of the process."""
     advice = "Name all members in MANIFEST_URL."
     _logger.warning("Only %s is used: the other members give localhost as their address. %s", used, advice)
 
 
-def _address_of(member: Mapping[str, Any]) -> Optional[Address]:
+def _address_of(member: Mapping[str, Any]) -> Address | None:
     try:
         [address] = parse_addresses(str(member.get("rest_address") or ""))
     except (ManifestError, ValueError):

@@ -1,8 +1,6 @@
 """Chooses the nearest region that has a usable instance of a service. The registry uses the same rule."""
 
-from __future__ import annotations
-
-from typing import Optional, Sequence, Tuple
+from collections.abc import Sequence
 
 from .records import ServiceRecord
 from .rotation import traffic_status
@@ -16,7 +14,7 @@ def region_of(record: ServiceRecord) -> str:
     return record.get("datacenter", LOCAL)
 
 
-def place_of(datacenter: Optional[str]) -> str:
+def place_of(datacenter: str | None) -> str:
     """Names the regions that a lookup covers, for a message, with a space before them. It is empty for the local region."""
     if datacenter is None or datacenter == "local":
         return ""
@@ -25,7 +23,7 @@ def place_of(datacenter: Optional[str]) -> str:
     return " in any region" if datacenter in ("*", "all") else f" in the region {datacenter}"
 
 
-def nearest_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
+def nearest_records(records: Sequence[ServiceRecord]) -> tuple[ServiceRecord, ...]:
     """Returns the instances of the nearest region, in their given order. They must belong to one service.
 
     If no region has a usable instance, the local region is chosen.
@@ -35,7 +33,7 @@ def nearest_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ..
     return tuple(record for record in records if region_of(record) == chosen)
 
 
-def _preference(record: ServiceRecord) -> Optional[Tuple[int, int, str]]:
+def _preference(record: ServiceRecord) -> tuple[int, int, str] | None:
     """Returns a key by which the preferred instance sorts first, or ``None`` if the instance is not usable.
 
     The order is: local ``up``, local ``unknown``, remote ``up``, local in the grace of a mass silence, remote ``unknown``,

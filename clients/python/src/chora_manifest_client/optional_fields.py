@@ -1,26 +1,23 @@
 """Turns the keywords in ``OptionalFields`` into parameters of the clients' methods, and into fields of a request."""
 
-from __future__ import annotations
-
 import inspect
-from typing import Any, Callable, Dict, Mapping, TypeVar, get_type_hints
+from collections.abc import Callable, Mapping
+from typing import Any, get_type_hints
 
 from . import arguments
 from .request_types import OptionalFields
 
-_Method = TypeVar("_Method", bound=Callable[..., Any])
-
 _TYPES = get_type_hints(OptionalFields)
 
 
-def lists_optional_fields(method: _Method) -> _Method:
+def lists_optional_fields[Method: Callable[..., Any]](method: Method) -> Method:
     """Replaces ``**fields`` in the signature by a parameter for each field, for ``help``, mocks and frameworks."""
     signature = inspect.signature(method)
     *named, fields = signature.parameters.values()
     for name, kind in _TYPES.items():
         named.append(inspect.Parameter(name, fields.KEYWORD_ONLY, default=False if kind is bool else None, annotation=kind))
     setattr(method, "__signature__", signature.replace(parameters=named))
-    # Before Python 3.11, ``get_type_hints`` could not resolve ``Unpack``.
+    # Frameworks look up the type of each parameter of the signature.
     del method.__annotations__[fields.name]
     method.__annotations__.update(_TYPES)
     return method
@@ -33,9 +30,9 @@ def check_keywords(method: str, fields: Mapping[str, Any]) -> None:
             raise TypeError(f"{method}() got an unexpected keyword argument {name!r}")
 
 
-def fields_to_send(fields: Mapping[str, Any]) -> Dict[str, Any]:
+def fields_to_send(fields: Mapping[str, Any]) -> dict[str, Any]:
     """Omits the fields that are empty or false, which are their defaults."""
-    values: Dict[str, Any] = {**fields, "checks": arguments.checks(fields.get("checks"))}
+    values: dict[str, Any] = {**fields, "checks": arguments.checks(fields.get("checks"))}
     sent = {name: values[name] for name in _TYPES if values.get(name)}
     # ``lead`` accepts a candidate that has declined the safe handover, but not one that has forgotten it.
     if fields.get("candidate") and fields.get("confirms_handover") is False:

@@ -5,13 +5,12 @@ long computation in C. Python also forgets the signals that reach a handler in t
 are blocked during the fork, and the child unblocks them when its handlers are in place.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading
+from collections.abc import Callable, Mapping
 from types import FrameType
-from typing import Any, Callable, Mapping, Optional
+from typing import Any
 
 from .loop_signals import LoopSignals
 
@@ -21,7 +20,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGINT)
 class OwnHandler:
     """A signal handler that works only for the process that has created it."""
 
-    def __init__(self, handle: Callable[[int, Optional[FrameType]], None], earlier: Mapping[int, Any]) -> None:
+    def __init__(self, handle: Callable[[int, FrameType | None], None], earlier: Mapping[int, Any]) -> None:
         """``earlier`` has the handler that this one replaces for each signal."""
         self._handle = handle
         self._pid = os.getpid()
@@ -32,7 +31,7 @@ class OwnHandler:
         """Whether this process is a forked child of the one that has created the handler."""
         return os.getpid() != self._pid
 
-    def __call__(self, number: int, frame: Optional[FrameType]) -> None:
+    def __call__(self, number: int, frame: FrameType | None) -> None:
         # A child still gets here if uWSGI has forked it without the hooks, or if the program's handler calls this one.
         if self.is_inherited:
             call_handler(self.earlier.get(number, signal.SIG_IGN), number, frame)
@@ -40,7 +39,7 @@ class OwnHandler:
             self._handle(number, frame)
 
 
-def call_handler(handler: Any, number: int, frame: Optional[FrameType]) -> None:
+def call_handler(handler: Any, number: int, frame: FrameType | None) -> None:
     """Does what the signal would do with this handler, which is a result of ``signal.getsignal``."""
     if callable(handler):
         LoopSignals.pass_on(number)

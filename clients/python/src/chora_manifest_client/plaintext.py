@@ -4,10 +4,8 @@ A member that requires TLS refuses such a request, but the token has crossed the
 one request without a token.
 """
 
-from __future__ import annotations
-
 import re
-from typing import Mapping, Optional
+from collections.abc import Mapping
 
 from .address import Address
 from .connections import Connections, HttpResponse, NoResponseError, NotSentError
@@ -29,7 +27,7 @@ class PlaintextGuard:
         """Call this if the server may have restarted with other options."""
         self._is_served = False
 
-    def find_refusal(self, headers: Mapping[str, str], limit_seconds: float) -> Optional[HttpResponse]:
+    def find_refusal(self, headers: Mapping[str, str], limit_seconds: float) -> HttpResponse | None:
         """Returns ``None`` if a request with these headers may be sent, or else the response to the question.
 
         Raises:

@@ -1,15 +1,13 @@
 """Records that several callers share."""
 
-from __future__ import annotations
-
-from typing import Any, Dict, List, NoReturn
+from typing import Any, NoReturn
 
 
 def _refuse(*_: Any, **__: Any) -> NoReturn:
     raise TypeError("This record is shared and read-only. Change a copy: copy.deepcopy(record).")
 
 
-class ReadOnlyDict(Dict[str, Any]):
+class ReadOnlyDict(dict[str, Any]):
     """A dict that cannot be changed. Copies of it can."""
 
     __setitem__ = __delitem__ = __ior__ = clear = pop = popitem = setdefault = update = _refuse
@@ -18,7 +16,7 @@ class ReadOnlyDict(Dict[str, Any]):
         return dict, (dict(self),)
 
 
-class ReadOnlyList(List[Any]):
+class ReadOnlyList(list[Any]):
     """A list that cannot be changed. Copies of it can."""
 
     __setitem__ = __delitem__ = __iadd__ = __imul__ = _refuse

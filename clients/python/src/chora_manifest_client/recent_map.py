@@ -1,13 +1,9 @@
 """A cache with a limited number of entries."""
 
-from __future__ import annotations
-
-from typing import Dict, Generic, Hashable, Optional, TypeVar
-
-Value = TypeVar("Value")
+from collections.abc import Hashable
 
 
-class RecentMap(Generic[Value]):
+class RecentMap[Value]:
     """Keeps the entries that were set or read last: at least half of ``max_entries``, and at most all of them.
 
     The cache has two generations, and drops the older one as a whole. It takes no lock, so that signal handlers can use it.
@@ -16,10 +12,10 @@ class RecentMap(Generic[Value]):
 
     def __init__(self, max_entries: int) -> None:
         self._half = max_entries // 2
-        self._newer: Dict[Hashable, Value] = {}
-        self._older: Dict[Hashable, Value] = {}
+        self._newer: dict[Hashable, Value] = {}
+        self._older: dict[Hashable, Value] = {}
 
-    def get(self, key: Hashable) -> Optional[Value]:
+    def get(self, key: Hashable) -> Value | None:
         """Returns the value, or ``None`` if the cache does not have it."""
         value = self._newer.get(key)
         if value is None:

@@ -1,11 +1,10 @@
 """``with client.registered(...)``: an instance that is registered while a block of the program runs."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
+from collections.abc import Callable, Iterator
 from types import TracebackType
-from typing import Any, Callable, Iterator, List, Optional, Type
+from typing import Any
 
 from .client_parts import AsyncClientParts, ClientParts
 from .end_reasons import reason_of_exception
@@ -40,7 +39,7 @@ class _Block:
         return self.manager.is_leader
 
     @property
-    def leader_token(self) -> Optional[int]:
+    def leader_token(self) -> int | None:
         """The fencing token of the current term, or ``None`` if this instance does not lead now."""
         return self.manager.leader_token
 
@@ -48,7 +47,7 @@ class _Block:
         """Ends the attempts at a first registration, for a caller that handles the signals itself."""
         self._exit_handlers.is_signalled = True
 
-    def _note_failure(self, error: ManifestError) -> List[Callable[[], Any]]:
+    def _note_failure(self, error: ManifestError) -> list[Callable[[], Any]]:
         """Returns the calls of the hooks, or raises the error if the registration should not be repeated."""
         if not (self._keep_trying and error.retryable):
             raise error
@@ -108,7 +107,7 @@ class RegisteredInstance(_Block):
         """See ``HeartbeatManager.resign``."""
         return self.manager.resign()
 
-    def __enter__(self) -> "RegisteredInstance":
+    def __enter__(self) -> RegisteredInstance:
         self._is_unused = False
         while True:
             try:
@@ -145,9 +144,9 @@ class RegisteredInstance(_Block):
 
     def __exit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         # In this order, so that a signal during the deregistration is still handled.
         try:
@@ -189,7 +188,7 @@ class AsyncRegisteredInstance(_Block):
         """See ``HeartbeatManager.resign``."""
         return await self.manager.resign()
 
-    async def __aenter__(self) -> "AsyncRegisteredInstance":
+    async def __aenter__(self) -> AsyncRegisteredInstance:
         self._is_unused = False
         while True:
             try:
@@ -224,9 +223,9 @@ class AsyncRegisteredInstance(_Block):
 
     async def __aexit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         try:
             self.manager.note_reason(reason_of_exception(error))

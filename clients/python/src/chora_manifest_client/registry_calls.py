@@ -3,14 +3,13 @@
 ``docs/internals/writing-a-client.md`` of the project has the rules.
 """
 
-from __future__ import annotations
-
 import logging
 import uuid
 import weakref
+from collections.abc import Callable, Iterable, Mapping
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar, Union
+from typing import Any
 
 from . import arguments, fork_safety
 from .address import Address
@@ -40,12 +39,11 @@ _ATTEMPT_SHARE = 0.5
 MIN_ATTEMPT_SECONDS = 0.25
 
 #: A bearer token, or a function that is called for each request, so that the token can change.
-AuthToken = Union[str, Callable[[], str], None]
+AuthToken = str | Callable[[], str] | None
 
-_T = TypeVar("_T")
 
 #: How long the task of this thread waited for it. Its first call sets this to zero.
-_queued_seconds: "ContextVar[float]" = ContextVar("queued_seconds", default=0.0)
+_queued_seconds: ContextVar[float] = ContextVar("queued_seconds", default=0.0)
 
 
 class RetryBudget:
@@ -79,7 +77,7 @@ class RegistryCalls:
     def __init__(
         self,
         addresses: Iterable[Address],
-        auth_token: Union[AuthToken, TokenFile] = None,
+        auth_token: AuthToken | TokenFile = None,
         timeout_seconds: float = 5.0,
         retries: int = 3,
         discover: bool = True,
@@ -102,7 +100,7 @@ class RegistryCalls:
         self.is_closed = False
         #: Watches, locks and candidates that end with the client, by their `id`.
         #: Operations of `dict` are atomic, and those of `WeakSet` are not.
-        self.closables: "Dict[int, weakref.ref[Any]]" = {}
+        self.closables: dict[int, weakref.ref[Any]] = {}
         self._auth_token = TokenFunction(auth_token) if callable(auth_token) else auth_token
         self._has_token_failed = False
         self._retries = retries
@@ -124,7 +122,7 @@ class RegistryCalls:
         if isinstance(self._auth_token, TokenFunction):
             self._auth_token.forget_after_fork()
 
-    def call(self, request: Request, timeout_seconds: Optional[float] = None) -> Response:
+    def call(self, request: Request, timeout_seconds: float | None = None) -> Response:
         """Sends the request until a member responds.
 
         Args:
@@ -149,9 +147,9 @@ class RegistryCalls:
         may_have_happened = False
         # Not after an idle connection that was closed: that is too common to hide the reason of a rejection.
         is_unconfirmed_write = False
-        last: Optional[ManifestError] = None
-        refusal: Optional[ManifestError] = None
-        asked: List[KnownMember] = []
+        last: ManifestError | None = None
+        refusal: ManifestError | None = None
+        asked: list[KnownMember] = []
         while (attempts_left := (self._retries + 1) * self.members.count - len(asked)) > 0:
             if last is not None and not self._may_retry_at(self.members.choose(), last, deadline):
                 break
@@ -220,11 +218,11 @@ class RegistryCalls:
         finally:
             reopened.close()
 
-    def queued(self, task: Callable[[], _T]) -> Callable[[], _T]:
+    def queued[T](self, task: Callable[[], T]) -> Callable[[], T]:
         """The same task for a thread that may be busy. The time until it begins counts for the timeout of its first call."""
         queued_at = self.environment.monotonic()
 
-        def run() -> _T:
+        def run() -> T:
             _queued_seconds.set(self.environment.monotonic() - queued_at)
             return task()
 
@@ -272,7 +270,7 @@ class RegistryCalls:
         message = "auth_token failed, and this server requires a token for reads, too."
         return error_of("service_unavailable", message, request_id=error.request_id)
 
-    def _headers(self, method: str, left_seconds: float) -> Dict[str, str]:
+    def _headers(self, method: str, left_seconds: float) -> dict[str, str]:
         headers = {**user_agent(), "X-Request-Id": uuid.uuid4().hex}
         # A read can be sent without a token, and needs time for that.
         limit_seconds = _share_of(left_seconds) if method == "GET" else left_seconds
@@ -306,7 +304,7 @@ def _share_of(left_seconds: float) -> float:
     return min(left_seconds, max(MIN_ATTEMPT_SECONDS, left_seconds * _ATTEMPT_SHARE))
 
 
-def _verdict(last: Optional[ManifestError], may_have_happened: bool) -> ManifestError:
+def _verdict(last: ManifestError | None, may_have_happened: bool) -> ManifestError:
     """The error of a call that no member responded to."""
     reason = f" Last error: {last.message}" if last is not None else ""
     if may_have_happened:

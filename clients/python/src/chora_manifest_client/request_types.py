@@ -1,15 +1,7 @@
 """Types of the parts of a registration. They are plain dictionaries at run time."""
 
-from __future__ import annotations
-
-from typing import Dict, Iterable, Optional
-
-from .typed_dict import TypedDict
-
-
-class _CheckBase(TypedDict):
-    #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
-    type: str
+from collections.abc import Iterable
+from typing import TypedDict
 
 
 class CheckSettings(TypedDict, total=False):
@@ -36,18 +28,21 @@ class CheckSettings(TypedDict, total=False):
     interval: float
     timeout: float
     #: No read returns these two.
-    headers: Dict[str, str]
+    headers: dict[str, str]
     body: str
 
 
-class Check(_CheckBase, CheckSettings, total=False):
+class Check(CheckSettings):
     """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
+
+    #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
+    type: str
 
 
 class OptionalFields(TypedDict, total=False):
     """The fields of a registration that ``register`` and ``registered`` take as keywords, and that most instances lack."""
 
-    checks: Optional[Iterable[Check]]
+    checks: Iterable[Check] | None
     permanent: bool
     candidate: bool
-    confirms_handover: Optional[bool]
+    confirms_handover: bool | None

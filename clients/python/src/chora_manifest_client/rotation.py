@@ -1,10 +1,8 @@
 """Which of several instances a caller gets."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
-from typing import Callable, Hashable, Iterator, Sequence, Tuple
+from collections.abc import Callable, Hashable, Iterator, Sequence
 
 from .environment import system_random
 from .errors import ServiceNotFoundError
@@ -19,7 +17,7 @@ _DEFAULT_WEIGHT = 100
 _MAX_SERVICES = 10_000
 
 #: The instances with the best health, and the running sums of their weights if these differ.
-_Usable = Tuple[Sequence[ServiceRecord], Sequence[int]]
+_Usable = tuple[Sequence[ServiceRecord], Sequence[int]]
 
 
 class Rotation:
@@ -32,7 +30,7 @@ class Rotation:
         self._chance = chance
         self._turns: RecentMap[Iterator[int]] = RecentMap(_MAX_SERVICES)
         #: The latest records of each service, with those that are usable. A cache passes the same tuple until they change.
-        self._usable: RecentMap[Tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
+        self._usable: RecentMap[tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
 
     def choose(self, records: Sequence[ServiceRecord], filters: Hashable = ()) -> ServiceRecord:
         """One of the instances with the best health, one after another. Draining ones are the last of each kind.
@@ -74,7 +72,7 @@ def describe_clash(name: str, records: Sequence[ServiceRecord]) -> str:
     return f" The services {names} have the same native name, and calls by that name reach {reached}."
 
 
-def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
+def best_records(records: Sequence[ServiceRecord]) -> tuple[ServiceRecord, ...]:
     """Returns the instances of one service that the traffic table allows."""
     ranks = list(map(_rank, records))
     best = min(ranks, default=None)
@@ -87,7 +85,7 @@ def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
     return usable, list(itertools.accumulate(weights)) if len(set(weights)) > 1 else []
 
 
-def _rank(record: ServiceRecord) -> Tuple[int, bool]:
+def _rank(record: ServiceRecord) -> tuple[int, bool]:
     return _HEALTH_ORDER.get(traffic_status(record), len(_HEALTH_ORDER)), record.get("draining", False)
 
 
@@ -107,7 +105,7 @@ def is_serving(record: ServiceRecord) -> bool:
     return is_taken_as_up(record) and not record.get("draining", False)
 
 
-def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:
+def list_order(record: ServiceRecord) -> tuple[bool, int, str]:
     """The order of the instances of a service: healthy ones first, draining ones last, then by id."""
     return record.get("draining", False), health_rank(record), record["id"]
 

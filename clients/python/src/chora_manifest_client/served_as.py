@@ -1,9 +1,8 @@
 """The mark that keeps a call by name from reaching another service at the same address. ``served-as.ts`` has the rules."""
 
-from __future__ import annotations
-
 import re
-from typing import Any, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 
 #: The key of the metadata that has the mark.
 SERVED_AS_KEY = "manifest_served_as"
@@ -18,7 +17,7 @@ REFUSAL_HEADER = "manifest-refused"
 _MARK = re.compile(r"[a-z0-9-]{1,64}(/[a-z0-9-]{1,63})?")
 
 
-def served_as(name: str, environment: Optional[str]) -> str:
+def served_as(name: str, environment: str | None) -> str:
     """Returns a mark such as ``billing/production``, or ``billing`` without an environment."""
     return f"{name}/{environment}" if environment else name
 
@@ -28,7 +27,7 @@ def is_mark(value: object) -> bool:
     return isinstance(value, str) and _MARK.fullmatch(value) is not None
 
 
-def mark_of(metadata: Mapping[str, Any]) -> Optional[str]:
+def mark_of(metadata: Mapping[str, Any]) -> str | None:
     """Returns the mark of an instance. Any client can write metadata, so a value that is no mark never reaches a header."""
     mark = metadata.get(SERVED_AS_KEY)
     return mark if is_mark(mark) else None

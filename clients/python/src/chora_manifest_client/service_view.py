@@ -1,11 +1,10 @@
 """Instances that are kept in memory by one watch."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
-from typing import Any, Callable, Dict, FrozenSet, Iterable, List, Optional, Sequence, Tuple
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
 
 from . import fork_safety
 from .caller import Caller
@@ -61,7 +60,7 @@ class ServiceView:
         self,
         calls: RegistryCalls,
         filters: Query = (),
-        services: Optional[Iterable[str]] = None,
+        services: Iterable[str] | None = None,
         keep: KeepTimes = KeepTimes(),
         on_change: Callable[[], None] = lambda: None,
         max_seconds: float = float("inf"),
@@ -93,9 +92,9 @@ class ServiceView:
         self._on_change = on_change
         self._on_told = on_told
         self._monotonic = calls.environment.monotonic
-        self._services: Dict[str, ViewedService] = {name: self._new_service() for name in services or ()}
+        self._services: dict[str, ViewedService] = {name: self._new_service() for name in services or ()}
         self._lock = threading.RLock()
-        self._watch: Optional[Watch] = None
+        self._watch: Watch | None = None
         #: The watch does not cover all services, or is that of another cluster.
         self._needs_new_watch = False
         self._reported = ReportedRecords()
@@ -108,28 +107,28 @@ class ServiceView:
         #: The services may be from different clusters, so no revision is a position for all of them.
         self._is_mixed = False
         #: The visibility with which the instances were read; ``None`` before the first response or state.
-        self._visibility: Optional[str] = None
+        self._visibility: str | None = None
         #: The services that the watch has covered since its latest event.
-        self._watched: FrozenSet[str] = frozenset()
+        self._watched: frozenset[str] = frozenset()
         self._event_at = float("-inf")
         #: When all services were requested. Only for a view of all.
         self._listed_at = float("-inf")
         #: When the copy of each region last equalled that region, according to the watch or to a list of all services.
-        self._copied_at: Dict[str, float] = {}
+        self._copied_at: dict[str, float] = {}
         #: The watch has delivered everything through this revision; -1 before the first event.
         self._position = -1
-        self._arriving: List[ServiceRecord] = []
+        self._arriving: list[ServiceRecord] = []
         #: The arriving state is that of a new cluster.
         self._is_new_cluster = False
         #: The result of ``all`` for each caller, with its version and the time until which it is valid if nothing changes.
-        self._everything: Dict[Optional[Caller], Tuple[int, float, Records]] = {}
+        self._everything: dict[Caller | None, tuple[int, float, Records]] = {}
         self._version = 0
         self._is_closed = False
         self.read_at = self._monotonic()
         #: False before the start, after ``close``, and if the registry rejected the watch.
         self.is_watching = False
         #: Why the watch was interrupted or ended most recently.
-        self.problem: Optional[Exception] = None
+        self.problem: Exception | None = None
 
     def _new_service(self, read_at: float = float("-inf")) -> ViewedService:
         return ViewedService(self._is_nearest, self._own_status == "serving", self._cut, read_at)
@@ -159,11 +158,11 @@ class ServiceView:
         watch = self._watch
         return watch is not None and watch.is_connected and self._monotonic() - self._event_at < LIVE_SECONDS
 
-    def is_up_to_date(self, name: Optional[str]) -> bool:
+    def is_up_to_date(self, name: str | None) -> bool:
         """Whether the watch covers this service, or all of them, and a member is sending changes."""
         return self.is_live and (self._has_all or name in self._watched)
 
-    def confirmed_at(self, name: Optional[str]) -> float:
+    def confirmed_at(self, name: str | None) -> float:
         """When a member last confirmed the instances of this service, or of all. Negative infinity if they are unknown."""
         if self._has_all:
             return max(self._listed_at, self._event_at)
@@ -172,7 +171,7 @@ class ServiceView:
             return float("-inf")
         return max(service.confirmed_at, self._event_at if name in self._watched else float("-inf"))
 
-    def age(self, name: Optional[str], caller: Optional[Caller] = None) -> Optional[float]:
+    def age(self, name: str | None, caller: Caller | None = None) -> float | None:
         """See ``CachedRegistry.age``."""
         with self._lock:
             now, confirmed_at = self._monotonic(), self.confirmed_at(name)
@@ -196,20 +195,20 @@ class ServiceView:
                         return None
             return now - min(times)
 
-    def note_read(self, name: Optional[str], now: float) -> None:
+    def note_read(self, name: str | None, now: float) -> None:
         """Protects the view and the service from being dropped as unused. A read that fails counts too."""
         self.read_at = now
         service = self._services.get(name or "")
         if service is not None:
             service.read_at = now
 
-    def note_outage(self, name: Optional[str]) -> None:
+    def note_outage(self, name: str | None) -> None:
         """Notes that no member has responded to a request for this service, or for all."""
         with self._lock:
             if not self.is_live and self.confirmed_at(name) > float("-inf"):
                 self._cut.note_failure(self.confirmed_at(name))
 
-    def get(self, name: str, caller: Optional[Caller] = None) -> Records:
+    def get(self, name: str, caller: Caller | None = None) -> Records:
         """The instances of one service: healthy ones first, then by id."""
         service = self._services.get(name)
         if service is None:
@@ -220,12 +219,12 @@ class ServiceView:
                 service.drop_missing(now)
         return service.records(caller)
 
-    def refusal(self, name: str, caller: Optional[Caller]) -> str:
+    def refusal(self, name: str, caller: Caller | None) -> str:
         """See ``refusal_of``."""
         service = self._services.get(name)
         return "" if service is None else service.refusal(caller)
 
-    def all(self, caller: Optional[Caller] = None) -> Records:
+    def all(self, caller: Caller | None = None) -> Records:
         """The instances of all services by name, then as ``get``."""
         version, now = self._version, self._monotonic()
         known_version, valid_until, records = self._everything.get(caller, (-1, 0.0, ()))
@@ -238,11 +237,11 @@ class ServiceView:
 
     def load(
         self,
-        name: Optional[str],
+        name: str | None,
         records: Sequence[Any],
         revision: int,
         requested_at: float,
-        copy_age: Optional[float] = None,
+        copy_age: float | None = None,
         visibility: str = "",
     ) -> None:
         """Takes the response to a request for one service, or for all. The watch continues from there."""
@@ -275,7 +274,7 @@ class ServiceView:
                 self._note_copies(name, records, requested_at - copy_age)
             self._version += 1
 
-    def _note_copies(self, name: Optional[str], records: Sequence[ServiceRecord], copied_at: float) -> None:
+    def _note_copies(self, name: str | None, records: Sequence[ServiceRecord], copied_at: float) -> None:
         """A response has only the age of its oldest copy, so that age stands for each of its regions."""
         times = self._copied_at if name is None else self._services[name].copied_at
         named = dict(self.query).get("datacenter", LOCAL)
@@ -339,7 +338,7 @@ class ServiceView:
         if self._watch is not None and self._watch.is_connected:
             self._watch.close()
 
-    def _next_watch(self) -> Tuple[Watch, FrozenSet[str]]:
+    def _next_watch(self) -> tuple[Watch, frozenset[str]]:
         """A watch of all services that are known now, from where the least known one needs it."""
         self._arriving, self._is_new_cluster, self._needs_new_watch = [], self._is_mixed, False
         names = [] if self._has_all else sorted(self._services)
@@ -383,7 +382,7 @@ class ServiceView:
             self._has_delivered = False
         self._on_change()
 
-    def _take(self, event: WatchEvent, names: FrozenSet[str]) -> None:
+    def _take(self, event: WatchEvent, names: frozenset[str]) -> None:
         is_covered = self._has_all or event.name in names
         with self._lock:
             self._has_delivered = True
@@ -452,8 +451,8 @@ class ServiceView:
             del self._services[name]
 
 
-def _by_service(records: Iterable[ServiceRecord]) -> Dict[str, List[ServiceRecord]]:
-    services: Dict[str, List[ServiceRecord]] = {}
+def _by_service(records: Iterable[ServiceRecord]) -> dict[str, list[ServiceRecord]]:
+    services: dict[str, list[ServiceRecord]] = {}
     for record in records:
         services.setdefault(record["name"], []).append(record)
     return services
@@ -461,7 +460,7 @@ def _by_service(records: Iterable[ServiceRecord]) -> Dict[str, List[ServiceRecor
 
 def _listed(event: WatchEvent) -> ServiceRecord:
     """The record as a list shows it."""
-    record: Dict[str, Any] = dict(event.record or {})
+    record: dict[str, Any] = dict(event.record or {})
     record.pop("changed", None)
     record.pop("matches", None)
     listed: ServiceRecord = read_only(record)

@@ -1,28 +1,26 @@
 """Connections that respect one deadline, from the name lookup to the last byte."""
 
-from __future__ import annotations
-
 import io
 import os
 import queue
 import socket
 import ssl
 from contextlib import suppress
-from typing import Any, Dict, List, Optional, Tuple, Union
+from typing import Any
 
 from . import clock, fork_safety, green
 
 #: What ``socket.getaddrinfo`` returns: family, type, protocol, canonical name, address.
-AddressInfo = Tuple[Any, ...]
+AddressInfo = tuple[Any, ...]
 
 #: How long the result of a lookup is used if it came too late for a caller. If the first name server is down, each lookup
 #: takes 5 s, which is longer than any attempt.
 LATE_RESULT_SECONDS = 30.0
 
-_Key = Tuple[int, str, int]
+_Key = tuple[int, str, int]
 
 # The key contains the process id, because a forked child has no thread that finishes its parent's lookups.
-_lookups: "Dict[_Key, _Lookup]" = {}
+_lookups: dict[_Key, _Lookup] = {}
 
 
 class TimedSocket:
@@ -31,7 +29,7 @@ class TimedSocket:
     The timeout of a socket starts again with each byte, so a server that sends one byte now and then could block for hours.
     """
 
-    def __init__(self, raw: socket.socket, pid: Optional[int] = None) -> None:
+    def __init__(self, raw: socket.socket, pid: int | None = None) -> None:
         """``pid`` is the process that began to connect, by default this one."""
         self.raw = raw
         self._pid = pid or os.getpid()
@@ -43,7 +41,7 @@ class TimedSocket:
         return self._pid != os.getpid()
 
     def limit(self) -> None:
-        """Gives the next operation the time that is left. Raises ``socket.timeout`` if there is none."""
+        """Gives the next operation the time that is left. Raises ``TimeoutError`` if there is none."""
         fork_safety.check()
         if self.is_inherited:
             raise ConnectionResetError("the connection belongs to the parent of this forked process")
@@ -92,7 +90,7 @@ class _TimedReader(io.RawIOBase):
         super().close()
 
 
-def connect(found: List[AddressInfo], deadline: float) -> socket.socket:
+def connect(found: list[AddressInfo], deadline: float) -> socket.socket:
     """Opens a TCP connection to the first of these addresses that accepts one.
 
     Args:
@@ -100,7 +98,7 @@ def connect(found: List[AddressInfo], deadline: float) -> socket.socket:
         deadline: on the monotonic clock, in seconds.
 
     Raises:
-        OSError: no address accepts, or the time is over (``socket.timeout``).
+        OSError: no address accepts, or the time is over (``TimeoutError``).
     """
     problem = OSError("the name has no address")
     for position, (family, kind, protocol, _, address) in enumerate(found):
@@ -128,18 +126,18 @@ def connect(found: List[AddressInfo], deadline: float) -> socket.socket:
 def _left_seconds(deadline: float) -> float:
     left_seconds = deadline - clock.monotonic()
     if left_seconds <= 0:
-        raise socket.timeout("timed out")
+        raise TimeoutError("timed out")
     return left_seconds
 
 
-def look_up(host: str, port: int, deadline: float) -> List[AddressInfo]:
+def look_up(host: str, port: int, deadline: float) -> list[AddressInfo]:
     """The addresses of a host.
 
     Args:
         deadline: on the monotonic clock, in seconds.
 
     Raises:
-        OSError: the name is unknown, or the time is over (``socket.timeout``).
+        OSError: the name is unknown, or the time is over (``TimeoutError``).
     """
     try:
         return _getaddrinfo(host, port, socket.AI_NUMERICHOST)
@@ -159,13 +157,13 @@ def look_up(host: str, port: int, deadline: float) -> List[AddressInfo]:
             own.run()  # the interpreter is shutting down and starts no more threads
     outcome = lookup.wait(_left_seconds(deadline))
     if outcome is None:
-        raise socket.timeout(f"timed out while looking up {host}")
+        raise TimeoutError(f"timed out while looking up {host}")
     if isinstance(outcome, Exception):
         raise OSError(f"cannot look up {host}: {getattr(outcome, 'strerror', None) or outcome}") from outcome
     return outcome
 
 
-def _getaddrinfo(host: str, port: int, flags: int = 0) -> List[AddressInfo]:
+def _getaddrinfo(host: str, port: int, flags: int = 0) -> list[AddressInfo]:
     return list(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=flags))
 
 
@@ -174,8 +172,8 @@ class _Lookup:
 
     def __init__(self, host: str, port: int) -> None:
         self.key: _Key = (os.getpid(), host, port)
-        self._bells: "List[queue.SimpleQueue[None]]" = []
-        self._outcome: Optional[Union[List[AddressInfo], Exception]] = None
+        self._bells: list[queue.SimpleQueue[None]] = []
+        self._outcome: list[AddressInfo] | Exception | None = None
         self._is_late = False
         self.ended_at = float("inf")
 
@@ -192,9 +190,9 @@ class _Lookup:
         for bell in self._bells:
             bell.put(None)
 
-    def wait(self, seconds: float) -> Optional[Union[List[AddressInfo], Exception]]:
+    def wait(self, seconds: float) -> list[AddressInfo] | Exception | None:
         """The outcome, or ``None`` if there is none in time."""
-        bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
+        bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._bells.append(bell)
         if self._outcome is None:
             try:

@@ -1,9 +1,8 @@
 """Turns the ``statuses`` events of a cache's watch back into whole records."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
-from typing import Any, Dict, Iterable, List, Mapping, Optional, cast
+from typing import Any, cast
 
 from .records import WatchedRecord
 
@@ -13,7 +12,7 @@ _MARKS = ("presumed", "in_grace")
 _EPOCH = datetime(1970, 1, 1)
 
 
-def parts_in(group: Mapping[str, Any]) -> List[WatchedRecord]:
+def parts_in(group: Mapping[str, Any]) -> list[WatchedRecord]:
     """Returns a partial record for each change in a group, with only the fields that the group has.
 
     Raises:
@@ -39,7 +38,7 @@ class ReportedRecords:
     """The local records as the registry last reported them. A view omits some of them, and keeps others for longer."""
 
     def __init__(self) -> None:
-        self._services: Dict[str, Dict[str, Mapping[str, Any]]] = {}
+        self._services: dict[str, dict[str, Mapping[str, Any]]] = {}
 
     @property
     def names(self) -> Iterable[str]:
@@ -64,7 +63,7 @@ class ReportedRecords:
         if not records:
             del self._services[record["name"]]
 
-    def complete(self, part: Mapping[str, Any]) -> Optional[WatchedRecord]:
+    def complete(self, part: Mapping[str, Any]) -> WatchedRecord | None:
         """Returns the whole record for a result of ``parts_in``, or ``None`` if the instance is not known."""
         before = self._services.get(part["name"], {}).get(part["id"])
         if before is None:

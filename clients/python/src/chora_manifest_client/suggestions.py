@@ -1,9 +1,7 @@
 """Valid values that were probably meant in place of rejected ones."""
 
-from __future__ import annotations
-
 import re
-from typing import Any, Optional
+from typing import Any
 
 
 def question_for(field: str, value: Any) -> str:
@@ -12,7 +10,7 @@ def question_for(field: str, value: Any) -> str:
     return "" if meant is None or meant == value else f' Did you mean "{meant}"?'
 
 
-def _meant(field: str, text: str) -> Optional[str]:
+def _meant(field: str, text: str) -> str | None:
     hyphenated = re.sub(r"[\s_.:/]+", "-", text).strip("-")
     if re.fullmatch(r"name|service_name|report_as|names\[\d+\]|metadata\.dependencies\.\d+", field):
         # The result is the native name of a service that was registered under this name through Consul's API.

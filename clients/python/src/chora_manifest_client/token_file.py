@@ -1,12 +1,9 @@
 """The token that the environment provides, in a variable or in a file."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os
 import re
-from typing import Optional, Set, Union
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -26,10 +23,10 @@ _SIGNS = (
 #: Random Base64 can begin with two slashes.
 _COMMENT = re.compile(r"#|;|//(?![\w+/=-]{20,}$)")
 
-_logged: Set[str] = set()
+_logged: set[str] = set()
 
 
-def token_from_environment() -> Union[str, "TokenFile", None]:
+def token_from_environment() -> str | TokenFile | None:
     """The token in ``MANIFEST_AUTH_TOKEN``, or else the file that ``MANIFEST_AUTH_TOKEN_FILE`` names."""
     token, path = os.environ.get("MANIFEST_AUTH_TOKEN"), os.environ.get("MANIFEST_AUTH_TOKEN_FILE")
     if not token:
@@ -44,7 +41,7 @@ class TokenFile:
     def __init__(self, path: str) -> None:
         self._path = path
         self._latest = ""
-        self._reported: Optional[str] = None
+        self._reported: str | None = None
 
     def token(self) -> str:
         """Empty if there was none so far."""
@@ -94,11 +91,11 @@ def _first_token(text: str) -> str:
     raise ValueError("the file has no token; write the token into it")
 
 
-def _literal_problem(text: str) -> Optional[str]:
+def _literal_problem(text: str) -> str | None:
     return next((problem for sign, problem in _SIGNS if re.search(sign, text)), None)
 
 
-def _warn(problem: Optional[str], variable: str = "MANIFEST_AUTH_TOKEN_FILE") -> None:
+def _warn(problem: str | None, variable: str = "MANIFEST_AUTH_TOKEN_FILE") -> None:
     text = f"{variable}: {problem}"
     if problem is not None and text not in _logged:
         _logged.add(text)

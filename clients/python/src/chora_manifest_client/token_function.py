@@ -1,11 +1,9 @@
 """The function of a program that provides the bearer token."""
 
-from __future__ import annotations
-
 import contextvars
 import queue
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Callable, Optional
 
 from . import clock, fork_safety
 from .errors import error_of
@@ -21,7 +19,7 @@ _MAX_PATIENCE_SECONDS = 300.0
 @dataclass(frozen=True)
 class _Outcome:
     token: str = ""
-    problem: Optional[BaseException] = None
+    problem: BaseException | None = None
     at: float = field(default_factory=clock.monotonic)
 
 
@@ -34,7 +32,7 @@ class TokenFunction:
     def __init__(self, function: Callable[[], str]) -> None:
         self._function = function
         # A queue and not an event, because a signal handler may interrupt any line.
-        self._running: "Optional[queue.SimpleQueue[_Outcome]]" = None
+        self._running: queue.SimpleQueue[_Outcome] | None = None
         self._started_at = 0.0
         self._patience_seconds = _FIRST_PATIENCE_SECONDS
 
@@ -64,7 +62,7 @@ class TokenFunction:
         """Called in a forked child, which has none of the parent's threads."""
         self._running = None
 
-    def _start(self, running: "queue.SimpleQueue[_Outcome]", patience_seconds: float) -> "queue.SimpleQueue[_Outcome]":
+    def _start(self, running: queue.SimpleQueue[_Outcome], patience_seconds: float) -> queue.SimpleQueue[_Outcome]:
         self._started_at, self._patience_seconds = clock.monotonic(), patience_seconds
         self._running = running
         context = contextvars.copy_context()

@@ -1,14 +1,12 @@
 """Finding all services that a program needs, and waiting until they are up."""
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import logging
 import queue
 import threading
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Callable, Dict, Iterable, List, Mapping, Optional, Sequence
 
 from . import arguments
 from .caller import Caller
@@ -43,12 +41,12 @@ class WaitProgress:
         elapsed_seconds: time since the wait began.
     """
 
-    ready: List[str]
+    ready: list[str]
     waiting: Mapping[str, str]
     elapsed_seconds: float
 
 
-def checked_names(names: Iterable[str]) -> List[str]:
+def checked_names(names: Iterable[str]) -> list[str]:
     """The names in their order, each once. Raises ``ValidationError`` for one that cannot be a service."""
     if isinstance(names, str) or not isinstance(names, Iterable):
         message = f"names must be a list of service names, such as ['billing']; got {names!r}."
@@ -59,10 +57,10 @@ def checked_names(names: Iterable[str]) -> List[str]:
 class Resolution:
     """Which services are up."""
 
-    def __init__(self, found: Mapping[str, Optional[Sequence[ServiceRecord]]], rotation: Rotation) -> None:
+    def __init__(self, found: Mapping[str, Sequence[ServiceRecord] | None], rotation: Rotation) -> None:
         """``found`` has the instances of each service, or ``None`` if they are not known."""
-        self.records: Dict[str, ServiceRecord] = {}
-        self.waiting: Dict[str, str] = {}
+        self.records: dict[str, ServiceRecord] = {}
+        self.waiting: dict[str, str] = {}
         for name, instances in found.items():
             best = rotation.choose(instances) if instances and meant_by_name(instances) else None
             if best is not None and is_taken_as_up(best):
@@ -70,7 +68,7 @@ class Resolution:
             else:
                 self.waiting[name] = UNCHECKED if instances is None else best["status"] if best else MISSING
 
-    def not_ready(self, suffix: str, refusals: Iterable[str], problem: Optional[Exception] = None) -> DependenciesNotReadyError:
+    def not_ready(self, suffix: str, refusals: Iterable[str], problem: Exception | None = None) -> DependenciesNotReadyError:
         """One error for all services that are not up. ``refusals`` has a result of ``refusal_of`` for each of them."""
         reasons = "; ".join(f"{name} {_REASONS.get(status, f'is {status}')}" for name, status in self.waiting.items())
         cause = f" ({problem})" if problem is not None else ""
@@ -97,12 +95,12 @@ class Wait:
     def __init__(
         self,
         calls: RegistryCalls,
-        names: List[str],
-        timeout_seconds: Optional[float],
-        on_progress: Optional[Callable[[WaitProgress], None]],
+        names: list[str],
+        timeout_seconds: float | None,
+        on_progress: Callable[[WaitProgress], None] | None,
         handle_signals: bool,
         filters: Query = (),
-        caller: Optional[Caller] = None,
+        caller: Caller | None = None,
     ) -> None:
         self._calls = calls
         self._names = names
@@ -113,7 +111,7 @@ class Wait:
         self._monotonic = calls.environment.monotonic
         self._began = self._monotonic()
         self._rotation = Rotation()
-        self._waiting: Optional[Mapping[str, str]] = None
+        self._waiting: Mapping[str, str] | None = None
         self._on_change: Callable[[], None] = lambda: None
         # A member that hangs gets half of this, so that it does not take the whole wait.
         max_seconds = float("inf") if timeout_seconds is None else max(2 * _MIN_SECONDS, timeout_seconds)
@@ -124,9 +122,9 @@ class Wait:
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 
-    def run(self) -> Dict[str, ServiceRecord]:
+    def run(self) -> dict[str, ServiceRecord]:
         """Blocks until all services are up."""
-        bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
+        bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._on_change = lambda: bell.put(None)
         self._start()
         try:
@@ -141,7 +139,7 @@ class Wait:
         finally:
             self._stop()
 
-    async def run_async(self) -> Dict[str, ServiceRecord]:
+    async def run_async(self) -> dict[str, ServiceRecord]:
         """Waits until all services are up."""
         loop, changed = asyncio.get_running_loop(), asyncio.Event()
 
@@ -161,7 +159,7 @@ class Wait:
                     return records
                 try:
                     await asyncio.wait_for(changed.wait(), self._left_seconds())
-                except asyncio.TimeoutError:
+                except TimeoutError:
                     pass
         finally:
             self._stop()
@@ -181,7 +179,7 @@ class Wait:
         self._on_change()
         return False
 
-    def _left_seconds(self) -> Optional[float]:
+    def _left_seconds(self) -> float | None:
         if self._is_ending:
             return 0.0
         if self._timeout_seconds is None:
@@ -190,7 +188,7 @@ class Wait:
         left_seconds = max(0.0, self._began + timeout_seconds - self._monotonic())
         return min(left_seconds, threading.TIMEOUT_MAX)  # also for an infinite timeout
 
-    def _check(self) -> Optional[Dict[str, ServiceRecord]]:
+    def _check(self) -> dict[str, ServiceRecord] | None:
         """The records, if all services are up.
 
         Raises:

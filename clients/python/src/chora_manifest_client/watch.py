@@ -1,13 +1,11 @@
 """Changes of the registry, over whichever members work."""
 
-from __future__ import annotations
-
 import logging
 import queue
 import weakref
 from collections import deque
+from collections.abc import Callable, Iterator
 from types import TracebackType
-from typing import Callable, Deque, Iterator, Optional, Set, Type
 
 from . import fork_safety
 from .address import Address
@@ -42,11 +40,11 @@ class Watch:
         calls: RegistryCalls,
         query: Query,
         initial: bool = False,
-        from_revision: Optional[int] = None,
-        patience_seconds: Optional[float] = None,
-        on_interrupted: Optional[Callable[[Exception], None]] = None,
+        from_revision: int | None = None,
+        patience_seconds: float | None = None,
+        on_interrupted: Callable[[Exception], None] | None = None,
         max_seconds: float = float("inf"),
-        visibility: Optional[str] = None,
+        visibility: str | None = None,
     ) -> None:
         #: Limit for the client's timeout.
         self._max_seconds = max_seconds
@@ -57,25 +55,25 @@ class Watch:
         self._patience_seconds = patience_seconds
         self._on_interrupted = on_interrupted
         self._monotonic = calls.environment.monotonic
-        self._ready: Deque[WatchEvent] = deque()
+        self._ready: deque[WatchEvent] = deque()
         self._order = EventOrder()
         self._visibility = KnownVisibility(visibility)
         self._repetitions = RepeatedClusterEvents()
-        self._known: Optional[KnownMember] = None
+        self._known: KnownMember | None = None
         #: Addresses where something that does not know the path responded, such as a proxy without its member.
-        self._foreign: Set[Address] = set()
-        self._stream: Optional[EventStream] = None
+        self._foreign: set[Address] = set()
+        self._stream: EventStream | None = None
         self._has_begun = False
         self._has_worked = False
         self._has_failed = False
         self._has_warned = False
         self._sent_at = self._monotonic()
         #: When the watch broke, while no member has continued it.
-        self._lost_at: Optional[float] = None
+        self._lost_at: float | None = None
         self._is_connected = False
         self._is_closed = matches_nothing(query)
         # A queue and not an event, because a signal handler may interrupt any line.
-        self._bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         calls.closables[id(self)] = weakref.ref(self)
         fork_safety.watch(self)
 
@@ -112,7 +110,7 @@ class Watch:
             if event.type != PROGRESS:
                 return event
 
-    def next_of_any_type(self) -> Optional[WatchEvent]:
+    def next_of_any_type(self) -> WatchEvent | None:
         """Waits for the next event or ``progress``. Returns ``None`` if the watch was closed."""
         while not self._is_closed:
             if not self._ready:
@@ -136,7 +134,7 @@ class Watch:
             stream.abort()
         self._bell.put(None)
 
-    def __enter__(self) -> "Watch":
+    def __enter__(self) -> Watch:
         try:
             while self._delivered() is None and not self._is_closed:
                 self._fill()
@@ -149,9 +147,9 @@ class Watch:
 
     def __exit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         self.close()
         self._drop_stream()
@@ -161,7 +159,7 @@ class Watch:
             self._calls.closables.pop(id(self), None)
             self._drop_stream()
 
-    def _delivered(self) -> Optional[int]:
+    def _delivered(self) -> int | None:
         """Everything through this revision was delivered, or is ready to be."""
         return self._ready[-1].revision if self._ready else self.revision
 

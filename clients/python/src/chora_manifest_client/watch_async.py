@@ -1,13 +1,11 @@
 """The events of a watch for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import threading
 from collections import deque
+from collections.abc import AsyncIterator, Callable
 from types import TracebackType
-from typing import AsyncIterator, Callable, Deque, Optional, Tuple, Type
 
 from . import fork_safety
 from .watch import Watch
@@ -32,7 +30,7 @@ class AsyncWatch:
 
     def __init__(self, watch: Watch) -> None:
         self._reader = _Reader(watch)
-        self.revision: Optional[int] = watch.revision
+        self.revision: int | None = watch.revision
 
     def __aiter__(self) -> AsyncIterator[WatchEvent]:
         return self
@@ -60,7 +58,7 @@ class AsyncWatch:
         """The same, for ``contextlib.aclosing``."""
         self.close()
 
-    async def __aenter__(self) -> "AsyncWatch":
+    async def __aenter__(self) -> AsyncWatch:
         try:
             self._reader.start()
             await self._reader.comes_to(lambda: self._reader.has_begun or self._reader.has_ended)
@@ -75,9 +73,9 @@ class AsyncWatch:
 
     async def __aexit__(
         self,
-        kind: Optional[Type[BaseException]],
-        error: Optional[BaseException],
-        traceback: Optional[TracebackType],
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
     ) -> None:
         self.close()
 
@@ -92,16 +90,16 @@ class _Reader:
 
     def __init__(self, watch: Watch) -> None:
         self._watch = watch
-        self.ready: Deque[WatchEvent] = deque()
+        self.ready: deque[WatchEvent] = deque()
         self.has_begun = False
-        self.first_revision: Optional[int] = None
+        self.first_revision: int | None = None
         self.has_ended = False
         self._is_closed = False
         self._is_full = False
-        self._room: "queue.SimpleQueue[None]" = queue.SimpleQueue()
-        self._problem: Optional[BaseException] = None
-        self._waiter: Optional[Tuple[asyncio.AbstractEventLoop, "asyncio.Future[None]"]] = None
-        self._thread: Optional[threading.Thread] = None
+        self._room: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._problem: BaseException | None = None
+        self._waiter: tuple[asyncio.AbstractEventLoop, asyncio.Future[None]] | None = None
+        self._thread: threading.Thread | None = None
         fork_safety.watch(self)
 
     def start(self) -> None:
@@ -133,7 +131,7 @@ class _Reader:
             if len(self.ready) >= _READY_AT_MOST and not self._is_closed:
                 self._room.get()
 
-    def take(self) -> Optional[WatchEvent]:
+    def take(self) -> WatchEvent | None:
         """An event that lies ready; none once the watch was closed."""
         if self._is_closed or not self.ready:
             return None
@@ -153,7 +151,7 @@ class _Reader:
         """Waits until that is so, or the watch was closed."""
         while not (self._is_closed or is_so()):
             loop = asyncio.get_running_loop()
-            waiter: "asyncio.Future[None]" = loop.create_future()
+            waiter: asyncio.Future[None] = loop.create_future()
             self._waiter = (loop, waiter)
             # Asked once more, as the thread may have had nobody to wake until now.
             if not (self._is_closed or is_so()):
@@ -182,6 +180,6 @@ class _Reader:
         self._thread = None
 
 
-def _finish(waiter: "asyncio.Future[None]") -> None:
+def _finish(waiter: asyncio.Future[None]) -> None:
     if not waiter.done():
         waiter.set_result(None)

@@ -1,10 +1,8 @@
 """The events of a watch."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
-from typing import Any, List, Optional, Tuple, cast
+from typing import Any, cast
 
 from .errors import ManifestError, error_in
 from .event_stream import SentEvent
@@ -45,20 +43,20 @@ class WatchEvent:
     """
 
     type: str
-    record: Optional[WatchedRecord] = None
-    revision: Optional[int] = None
+    record: WatchedRecord | None = None
+    revision: int | None = None
     new_cluster: bool = False
-    cluster_event: Optional[ClusterEvent] = None
-    copy_ages: Tuple[Tuple[str, float], ...] = ()
+    cluster_event: ClusterEvent | None = None
+    copy_ages: tuple[tuple[str, float], ...] = ()
     visibility: str = ""
 
     @property
-    def name(self) -> Optional[str]:
+    def name(self) -> str | None:
         """Name of the service, if the event has a record."""
         return None if self.record is None else self.record["name"]
 
     @property
-    def id(self) -> Optional[str]:
+    def id(self) -> str | None:
         """Id of the instance, if the event has a record."""
         return None if self.record is None else self.record["id"]
 
@@ -78,14 +76,14 @@ class EventOrder:
     """Reads the events of one stream. It delivers a state when it is complete, so that none comes in part or twice."""
 
     def __init__(self) -> None:
-        self._state: List[WatchEvent] = []
+        self._state: list[WatchEvent] = []
 
     @property
     def is_holding_back(self) -> bool:
         """Whether a state has begun that is not complete yet."""
         return bool(self._state)
 
-    def take(self, sent: SentEvent, delivered: Optional[int]) -> List[WatchEvent]:
+    def take(self, sent: SentEvent, delivered: int | None) -> list[WatchEvent]:
         """Returns the events to deliver now: none, one, the changes of a group, or a state with its end.
 
         Args:
@@ -129,7 +127,7 @@ class EventOrder:
 class KnownVisibility:
     """Makes a watch start over with the current state if it resumes with a token that sees other instances."""
 
-    def __init__(self, visibility: Optional[str]) -> None:
+    def __init__(self, visibility: str | None) -> None:
         #: The visibility of the delivered events; ``None`` while it is unknown.
         self._visibility = visibility
         #: Whether the next stream must begin with the current state.
@@ -137,7 +135,7 @@ class KnownVisibility:
         #: Whether the current stream has not shown its visibility yet.
         self.is_unchecked = True
 
-    def take(self, events: List[WatchEvent], delivered: Optional[int]) -> Optional[List[WatchEvent]]:
+    def take(self, events: list[WatchEvent], delivered: int | None) -> list[WatchEvent] | None:
         """Takes a result of ``EventOrder.take``. Returns the events to deliver, or ``None`` if the stream is of no use."""
         if events and events[-1].type == "synced":
             if self.needs_state:
@@ -156,7 +154,7 @@ class RepeatedClusterEvents:
     """Events of the registry itself take no revision, so a member sends the latest ones again when a watch resumes."""
 
     def __init__(self) -> None:
-        self._last: Optional[ClusterEvent] = None
+        self._last: ClusterEvent | None = None
 
     def is_new(self, event: WatchEvent) -> bool:
         """Notes the event, and returns whether the watch should deliver it."""
@@ -180,7 +178,7 @@ def _position(kind: str, revision: int, data: Any) -> WatchEvent:
     return WatchEvent(kind, None, revision, copy_ages=_copy_ages(data), visibility=str(data.get("visibility", "")))
 
 
-def _copy_ages(data: Any) -> Tuple[Tuple[str, float], ...]:
+def _copy_ages(data: Any) -> tuple[tuple[str, float], ...]:
     try:
         return tuple((str(each["datacenter"]), float(each["age"])) for each in data.get("copy_ages", ()))
     except (KeyError, TypeError):

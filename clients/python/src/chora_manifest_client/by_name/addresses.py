@@ -1,8 +1,7 @@
 """Finds the service for a URL that has the address of an instance, such as the link to the next page of a list."""
 
-from __future__ import annotations
-
-from typing import Callable, Dict, List, NamedTuple, Optional, Tuple
+from collections.abc import Callable
+from typing import NamedTuple
 
 from ..cached_registry import _Question
 from ..recent_map import RecentMap
@@ -35,12 +34,12 @@ class Addresses:
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
-        self._sightings: RecentMap[Dict[Tuple[str, str], Sighting]] = RecentMap(_MAX_ORIGINS)
+        self._sightings: RecentMap[dict[tuple[str, str], Sighting]] = RecentMap(_MAX_ORIGINS)
 
     def add(self, question: _Question, target: Target) -> None:
         self._at_origin_of(target)[target.record["name"], target.prefix] = Sighting(target, question, self._monotonic())
 
-    def question_of(self, target: Target) -> Optional[_Question]:
+    def question_of(self, target: Target) -> _Question | None:
         sighting = self._at_origin_of(target).get((target.record["name"], target.prefix))
         return sighting.question if sighting else None
 
@@ -57,12 +56,12 @@ class Addresses:
             sightings.pop(key, None)
         return key in sightings
 
-    def find(self, scheme: str, authority: str, path: str, query: str) -> List[Link]:
+    def find(self, scheme: str, authority: str, path: str, query: str) -> list[Link]:
         """Returns a link for each service that has the longest base path above ``path`` at this origin."""
         targets = [each.target for each in list((self._sightings.get(normalize_origin(scheme, authority)) or {}).values())]
         links = [Link(target, *named) for target in targets if (named := target.named_path_and_query(path, query))]
         longest = max((len(link.target.prefix) for link in links), default=0)
         return [link for link in links if len(link.target.prefix) == longest]
 
-    def _at_origin_of(self, target: Target) -> Dict[Tuple[str, str], Sighting]:
+    def _at_origin_of(self, target: Target) -> dict[tuple[str, str], Sighting]:
         return self._sightings.setdefault(normalize_origin(target.scheme, target.authority), {})

@@ -1,9 +1,8 @@
 """Which instance gets a call."""
 
-from __future__ import annotations
-
 import threading
-from typing import Callable, Dict, NamedTuple, Optional, Sequence
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from ..filters import text_of
 from ..recent_map import RecentMap
@@ -32,12 +31,12 @@ Condition = Callable[[Target], bool]
 
 class Settings(NamedTuple):
     interface: str
-    zone: Optional[str]
+    zone: str | None
     monotonic: Callable[[], float]
     random: Callable[[], float]
-    reporter: Optional[Reporter] = None
+    reporter: Reporter | None = None
     #: This is called for each new registration.
-    on_new_target: Optional[Callable[[Target], None]] = None
+    on_new_target: Callable[[Target], None] | None = None
 
 
 class Balancer:
@@ -50,7 +49,7 @@ class Balancer:
         self.lock = threading.RLock()
         self.budget = RetryBudget()
         #: All instances with an HTTP address by their ids, also those that get no calls.
-        self.targets: Dict[str, Target] = {}
+        self.targets: dict[str, Target] = {}
         #: The id of the instance that has issued each ``Mcp-Session-Id``.
         self._sessions: RecentMap[str] = RecentMap(_MAX_SESSIONS)
         self._outliers = OutlierDetector()
@@ -65,7 +64,7 @@ class Balancer:
         self._usual_records: Records = ()
         #: A new suspect gets the next call out of turn. If bad requests keep step with the round-robin, that call works and
         #: shifts the turns. A broken instance only fails sooner.
-        self._suspect: Optional[Target] = None
+        self._suspect: Target | None = None
 
     @property
     def records(self) -> Records:
@@ -86,7 +85,7 @@ class Balancer:
             self._outliers.update([target.responses for target in candidates])
             self._records = records
 
-    def choose(self) -> Optional[Target]:
+    def choose(self) -> Target | None:
         """Returns the instance for the first attempt of a call, if there is one."""
         if self._suspect:
             suspect, self._suspect = self._suspect, None
@@ -108,7 +107,7 @@ class Balancer:
         working = (each for each in self._candidates if each.record["status"] != "unhealthy" and not each.breaker.is_paused())
         return not all(map(was_tried, working))
 
-    def choose_another(self, was_tried: Condition) -> Optional[Target]:
+    def choose_another(self, was_tried: Condition) -> Target | None:
         """Returns the instance for a further attempt of a call, or ``None`` if the call has tried all of them."""
         shortlist = self._shortlist(self._candidates, lambda each: not was_tried(each) and not each.breaker.is_tripped)
         left = [each for each in shortlist if not was_tried(each)]
@@ -136,11 +135,11 @@ class Balancer:
     def has(self, address: str) -> bool:
         return any(each.address == address for each in self.targets.values())
 
-    def owner_of(self, session: str) -> Optional[Target]:
+    def owner_of(self, session: str) -> Target | None:
         """Returns the instance that has issued a session, even if it drains."""
         return self.targets.get(self._sessions.get(session) or "")
 
-    def listed_at(self, address: str) -> Optional[Target]:
+    def listed_at(self, address: str) -> Target | None:
         """Returns the instance at an address, even if it drains, unless it is paused because it accepts no connections."""
         listed = [each for each in self.targets.values() if each.address == address]
         reachable = [each for each in listed if each.breaker.is_available() or each.responses.latest not in UNSEEN]
@@ -149,7 +148,7 @@ class Balancer:
     def issued(self, session: str, target: Target) -> None:
         self._sessions.set(session, target.record["id"])
 
-    def _updated_target(self, record: ServiceRecord) -> Optional[Target]:
+    def _updated_target(self, record: ServiceRecord) -> Target | None:
         known = self.targets.get(record["id"])
         if known and known.record is record:
             return known

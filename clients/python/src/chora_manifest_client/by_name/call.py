@@ -1,8 +1,6 @@
 """Which requests are repeated."""
 
-from __future__ import annotations
-
-from typing import Mapping, Optional, Tuple
+from collections.abc import Mapping
 
 from ..errors import ServiceNotFoundError
 from ..rotation import describe_clash
@@ -28,8 +26,8 @@ class Call:
     #: An adapter sets this if no attempt can follow the current one, as when the reading of a stream has begun.
     is_final = False
 
-    _linked: Optional[LinkedInstance] = None
-    _attempts: Tuple[Tuple[Target, Outcome], ...] = ()
+    _linked: LinkedInstance | None = None
+    _attempts: tuple[tuple[Target, Outcome], ...] = ()
     #: Whether the current attempt costs a retry of the budget if it fails.
     _is_on_budget = False
     _has_reconnected = False
@@ -46,9 +44,9 @@ class Call:
         path: str,
         query: str,
         has_idempotency_key: bool,
-        session: Optional[str],
-        address: Optional[str] = None,
-        outsiders: Optional[Balancer] = None,
+        session: str | None,
+        address: str | None = None,
+        outsiders: Balancer | None = None,
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
@@ -81,7 +79,7 @@ class Call:
         self.balancer = balancer
         self._is_open = True
 
-    def repeats_after(self, outcome: Outcome, headers: Optional[Mapping[str, str]] = None) -> bool:
+    def repeats_after(self, outcome: Outcome, headers: Mapping[str, str] | None = None) -> bool:
         """Ends the current attempt, and returns whether another attempt has begun.
 
         Args:
@@ -137,7 +135,7 @@ class Call:
             target.breaker.in_flight += 1
             return True
 
-    def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None) -> None:
+    def end(self, outcome: Outcome = "cancelled", session: str | None = None) -> None:
         """Ends the current attempt, unless it has ended already."""
         if not self._is_open:
             return
@@ -190,7 +188,7 @@ class Call:
             linked.target.breaker.in_flight += 1
         return True
 
-    def _next_after(self, outcome: Outcome) -> Optional[Target]:
+    def _next_after(self, outcome: Outcome) -> Target | None:
         if self.target is self._owner and outcome in UNSERVED:
             return None
         if self._linked and self._linked.is_same(self.target) and not self._linked.leaves_after(outcome):

@@ -1,13 +1,12 @@
 """Connects the balancers of an adapter with the registry."""
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import functools
 import os
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
-from typing import Any, ContextManager, Iterable, List, Mapping, NoReturn, Optional, Sequence, Type, Union
+from typing import Any, ContextManager, NoReturn
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from .. import arguments, fork_safety
@@ -28,12 +27,12 @@ from .target import Target, normalize_origin
 from .waits import Wait
 from .witness import ReportAs, reporter_of
 
-Registry = Union[CachedRegistry, ManifestClient]
+Registry = CachedRegistry | ManifestClient
 
 #: If the watch is behind, a call waits this long for the registry, and then uses the last known instances. A longer wait
 #: would exceed the time limit of the call's own caller.
 _REFRESH_SECONDS = 0.25
-ServiceFilters = Optional[Mapping[str, InstanceFilters]]
+ServiceFilters = Mapping[str, InstanceFilters] | None
 
 
 class CalledServices:
@@ -43,10 +42,10 @@ class CalledServices:
         self,
         registry: Registry,
         interface: str,
-        zone: Optional[str],
+        zone: str | None,
         filters: ServiceFilters,
         report_as: ReportAs = None,
-        not_found: Type[ServiceNotFoundError] = ServiceNotFoundError,
+        not_found: type[ServiceNotFoundError] = ServiceNotFoundError,
     ) -> None:
         """``not_found`` is the class of the error for a URL that leads to no instance."""
         if not isinstance(registry, (CachedRegistry, ManifestClient)):
@@ -92,7 +91,7 @@ class CalledServices:
                 await service.rereading.read_async(self._cache)
         return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
-    def watch(self, call: Call, kind: Type[Wait], timeout_error: Type[Exception]) -> ContextManager[None]:
+    def watch(self, call: Call, kind: type[Wait], timeout_error: type[Exception]) -> ContextManager[None]:
         """Surrounds an attempt. The block raises ``timeout_error`` if the call must leave a frozen instance."""
         if not call.is_safe:
             return nullcontext()
@@ -159,7 +158,7 @@ class CalledServices:
             return location
         return urlunsplit(("http", link.target.record["name"], link.path, link.query, found.fragment))
 
-    def _current(self, scheme: str, authority: str) -> Optional[CalledService]:
+    def _current(self, scheme: str, authority: str) -> CalledService | None:
         """Returns the service with its current instances, or ``None`` if the URL does not begin with a service's name."""
         service = self._service(scheme, authority)
         if service:
@@ -168,7 +167,7 @@ class CalledServices:
             service.balancer.update(self._cache._read(service.question))
         return service
 
-    async def _current_async(self, scheme: str, authority: str) -> Optional[CalledService]:
+    async def _current_async(self, scheme: str, authority: str) -> CalledService | None:
         service = self._service(scheme, authority)
         if service:
             if refresh := self._cache._refresh_in_background(service.question):
@@ -177,7 +176,7 @@ class CalledServices:
             service.balancer.update(await self._cache._read_async(service.question))
         return service
 
-    def _service(self, scheme: str, authority: str) -> Optional[CalledService]:
+    def _service(self, scheme: str, authority: str) -> CalledService | None:
         fork_safety.check()
         known = self._group.services.get(self._filtered.get(authority) or authority)
         if known and scheme == "http":
@@ -189,7 +188,7 @@ class CalledServices:
         return self._group.add(name, self._filtered.get(name) or self._cache._instances_of(name, {}))
 
     def _begin(
-        self, service: CalledService, link: Optional[Link], method: str, path: str, query: str, headers: Mapping[str, Any]
+        self, service: CalledService, link: Link | None, method: str, path: str, query: str, headers: Mapping[str, Any]
     ) -> Call:
         redirect = followed_redirect(method, service.balancer.name, path, query)
         meant = link.target if link else redirect.target if redirect else None
@@ -205,7 +204,7 @@ class CalledServices:
             message = no_instance(service.balancer, self._cache._refusal_of(service.question)).message
             raise self._not_found(error.error_code, message, value=error.value) from None
 
-    def _find_link(self, scheme: str, authority: str, path: str, query: str) -> Optional[Link]:
+    def _find_link(self, scheme: str, authority: str, path: str, query: str) -> Link | None:
         """A guess between services could send the call, and its credentials, to the wrong one."""
         links = self._find_links(scheme, authority, path, query)
         if len(links) > 1:
@@ -237,7 +236,7 @@ class CalledServices:
             return service.balancer.has(target.address)
         return any(each["interfaces"].get(service.balancer.settings.interface) == target.address for each in records)
 
-    def _outsiders_for(self, service: CalledService, meant: Target) -> Optional[Balancer]:
+    def _outsiders_for(self, service: CalledService, meant: Target) -> Balancer | None:
         """Returns the balancer of an instance that is listed, but not within the filter of the service."""
         name = service.balancer.name
         if service.balancer.has(meant.address):
@@ -249,12 +248,12 @@ class CalledServices:
                     return outsiders.balancer
         return None
 
-    def _unread_for_location(self, target: Target, location: str) -> List[CalledService]:
+    def _unread_for_location(self, target: Target, location: str) -> list[CalledService]:
         name = target.record["name"]
         may_be_sibling = name in self._filtered and "//" in location and f"//{target.host}{target.prefix}/" not in location
         return self._unread([name] if may_be_sibling else ())
 
-    def _unread(self, filtered: Iterable[str]) -> List[CalledService]:
+    def _unread(self, filtered: Iterable[str]) -> list[CalledService]:
         """Learns the addresses that the filters of these services hide. Returns the services that need a read for that."""
         unfiltered = (self._group.outsiders(name, self._cache._instances_of(name, {})) for name in filtered)
         return [each for each in unfiltered if not self._refresh(each)]
@@ -266,14 +265,14 @@ class CalledServices:
             service.balancer.update(records)
         return records is not None
 
-    def _cached(self, question: _Question) -> Optional[Records]:
+    def _cached(self, question: _Question) -> Records | None:
         try:
             return self._cache._known(question)
         except ManifestError:
             return None
 
 
-def _parse_name(scheme: str, authority: str) -> Optional[str]:
+def _parse_name(scheme: str, authority: str) -> str | None:
     host, _, port = authority.rpartition("@")[2].partition(":")
     try:
         return arguments.service_name(host) if scheme == "http" and port in ("", "80") else None
@@ -281,7 +280,7 @@ def _parse_name(scheme: str, authority: str) -> Optional[str]:
         return None
 
 
-def _refuse(not_found: Type[ServiceNotFoundError], authority: str) -> NoReturn:
+def _refuse(not_found: type[ServiceNotFoundError], authority: str) -> NoReturn:
     """The host never goes to DNS, where a search domain could send the caller's credentials to a stranger."""
     address = authority.rpartition("@")[2]
     name = _parse_name("http", address.partition(":")[0])

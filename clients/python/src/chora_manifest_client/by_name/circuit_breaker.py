@@ -1,8 +1,6 @@
 """When an instance is paused."""
 
-from __future__ import annotations
-
-from typing import Callable
+from collections.abc import Callable
 
 _FAILURES_BEFORE_PAUSE = 3
 _FIRST_PAUSE_SECONDS = 1.0

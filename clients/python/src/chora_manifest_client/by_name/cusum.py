@@ -4,10 +4,8 @@ It adds up the log-likelihood ratio between two explanations of each response: t
 siblings' rate.
 """
 
-from __future__ import annotations
-
 import math
-from typing import FrozenSet, Sequence
+from collections.abc import Sequence
 
 #: A rate is a moving average over about this many responses.
 _RESPONSES_IN_RATE = 30
@@ -39,7 +37,7 @@ class Evidence:
 
 class CusumTest:
     def __init__(self) -> None:
-        self._siblings: FrozenSet[Evidence] = frozenset()
+        self._siblings: frozenset[Evidence] = frozenset()
         self._sum_of_rates = 0.0
 
     def update(self, siblings: Sequence[Evidence]) -> None:

@@ -1,8 +1,6 @@
 """Decides whether an instance answers with errors while its siblings work."""
 
-from __future__ import annotations
-
-from typing import Sequence, Set
+from collections.abc import Sequence
 
 from .cusum import CusumTest, Evidence
 
@@ -36,7 +34,7 @@ class ErrorTest:
     def __init__(self) -> None:
         self._cusum = CusumTest()
         self._siblings = 0
-        self._working: Set[ErrorHistory] = set()
+        self._working: set[ErrorHistory] = set()
 
     def update(self, siblings: Sequence[ErrorHistory], working: Sequence[ErrorHistory]) -> None:
         """Takes the instances that may get calls, and those of them that could take over the calls of a paused instance."""

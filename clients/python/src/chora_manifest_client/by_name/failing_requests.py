@@ -1,8 +1,5 @@
 """Recognises a bad URL. Its errors would raise the rate of all instances, and so hide a broken one."""
 
-from __future__ import annotations
-
-from typing import Dict, Optional
 
 _MAX_REQUESTS = 100
 
@@ -11,7 +8,7 @@ class FailingRequests:
     def __init__(self) -> None:
         #: Where each request has got an error since it last worked, with the oldest request first. ``None`` means that the
         #: request has failed at several instances.
-        self.failing_at: Dict[str, Optional[object]] = {}
+        self.failing_at: dict[str, object | None] = {}
 
     def note(self, instance: object, request: str, is_error: bool) -> bool:
         """Returns whether the request fails at several instances, so that its error says nothing about one of them."""

@@ -1,9 +1,8 @@
 """What the adapters need to classify the errors and responses of their libraries, and to raise errors of their own."""
 
-from __future__ import annotations
-
 import ssl
-from typing import Any, List, Mapping
+from collections.abc import Mapping
+from typing import Any
 
 from ..errors import ServiceNotFoundError
 from ..served_as import REFUSAL_HEADER, REFUSAL_STATUS
@@ -51,7 +50,7 @@ def classify_broken_connection(error: BaseException, target: Target) -> Outcome:
 _CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 
 
-def list_causes(error: BaseException) -> List[BaseException]:
+def list_causes(error: BaseException) -> list[BaseException]:
     """Returns the error and all that it wraps. ``__context__`` is left out, because it can be any error of the program."""
     causes = [error]
     for cause in causes:

@@ -1,11 +1,9 @@
 """The numbers of a report in which each call counts once."""
 
-from __future__ import annotations
-
-from typing import Any, Dict
+from typing import Any
 
 #: The counts of one instance, as a report has them.
-Fields = Dict[str, Any]
+Fields = dict[str, Any]
 
 
 class FirstAttempts:

@@ -1,10 +1,8 @@
 """The transports for httpx and httpx2. These libraries have the same API, but accept only their own classes."""
 
-from __future__ import annotations
-
 import functools
 import ssl
-from typing import Any, Optional, Tuple, Type
+from typing import Any
 
 from ..errors import ValidationError
 from ..served_as import SERVICE_HEADER
@@ -47,22 +45,22 @@ class _Address:
 _address_of = functools.lru_cache(maxsize=10_000)(_Address)
 
 
-@functools.lru_cache(maxsize=None)
-def _upload_class(library: Any) -> Type[Upload]:
+@functools.cache
+def _upload_class(library: Any) -> type[Upload]:
     return type("Upload", (Upload, library.SyncByteStream, library.AsyncByteStream), {})
 
 
 class _Transport:
     #: The module ``httpx`` or ``httpx2``.
     _library: Any
-    _not_found: Type[NoInstanceError]
+    _not_found: type[NoInstanceError]
 
     def __init__(
         self,
         registry: Registry,
         *,
         interface: str = "REST",
-        zone: Optional[str] = None,
+        zone: str | None = None,
         filters: ServiceFilters = None,
         report_as: ReportAs = None,
         transport: Any = None,
@@ -82,7 +80,7 @@ class _Transport:
         default = self._library.HTTPTransport if isinstance(self, SyncTransport) else self._library.AsyncHTTPTransport
         self._transport = transport or default()
 
-    def _split_url(self, request: Any) -> Tuple[str, str, str, str]:
+    def _split_url(self, request: Any) -> tuple[str, str, str, str]:
         """Returns the scheme, the authority, the path and the query."""
         if not isinstance(request, self._library.Request):
             other = type(request).__module__.partition(".")[0]
@@ -131,7 +129,7 @@ class _Transport:
             raise self._library.ConnectError(describe_shortage(outcome, call.target, error)) from error
 
 
-def _location_of(response: Any, call: Call, attempt: Any) -> Optional[Tuple[Target, str, str, int, str]]:
+def _location_of(response: Any, call: Call, attempt: Any) -> tuple[Target, str, str, int, str] | None:
     """Returns the arguments of ``named_location`` if the response has a location."""
     if not (has_location(response.status_code) and "location" in response.headers):
         return None

@@ -5,9 +5,7 @@ only this instance has, or a page that all instances serve. So the instance is a
 leaves it when it is in trouble, and goes back to it if the other instances cannot help.
 """
 
-from __future__ import annotations
-
-from typing import Literal, Optional
+from typing import Literal
 from urllib.parse import urlsplit
 
 from .balancer import Balancer
@@ -56,7 +54,7 @@ class LinkedInstance:
         self._stage = "failed" if may_leave and outcome in UNSERVED else "final"
         return may_leave
 
-    def returns_after(self, outcome: Outcome, location: Optional[str]) -> bool:
+    def returns_after(self, outcome: Outcome, location: str | None) -> bool:
         """Returns whether a call that would end at another instance goes back to this one. It does so only once.
 
         Args:

@@ -4,11 +4,10 @@ A frozen process accepts connections and never responds, and a slow one looks th
 the difference.
 """
 
-from __future__ import annotations
-
 import math
 import weakref
-from typing import Any, Mapping
+from collections.abc import Mapping
+from typing import Any
 
 from .. import clock
 from ..client import ManifestClient

@@ -1,8 +1,6 @@
 """How an attempt can end."""
 
-from __future__ import annotations
-
-from typing import Dict, FrozenSet, Literal, Optional, Union
+from typing import Literal
 
 Shortage = Literal["descriptors", "ports", "memory"]
 
@@ -15,22 +13,22 @@ Shortage = Literal["descriptors", "ports", "memory"]
 #: - ``timeout``: the instance has not responded in time on an open connection
 #: - ``descriptors``, ``ports`` and ``memory``: no connection was made, because the caller itself lacks these
 #: - ``cancelled``: the caller has given up or made a mistake, which says nothing about the instance
-Outcome = Union[int, Shortage, Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]]
+Outcome = int | Shortage | Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]
 
-SHORTAGES: FrozenSet[Outcome] = frozenset(["descriptors", "ports", "memory"])
+SHORTAGES: frozenset[Outcome] = frozenset(["descriptors", "ports", "memory"])
 
 #: No program has seen the request, so any request may be sent again.
-UNSEEN: FrozenSet[Outcome] = SHORTAGES.union(["connection", "certificate", "misdirected"])
+UNSEEN: frozenset[Outcome] = SHORTAGES.union(["connection", "certificate", "misdirected"])
 
 #: The instance may have seen the request, but could not serve it. A request that is safe to repeat continues.
-UNSERVED: FrozenSet[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])
+UNSERVED: frozenset[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])
 
 #: The program has answered with an error, which can be the fault of the instance or of the request.
-ERROR_STATUSES: FrozenSet[Outcome] = frozenset([500, 429])
+ERROR_STATUSES: frozenset[Outcome] = frozenset([500, 429])
 
-REDIRECTS: FrozenSet[Outcome] = frozenset([301, 302, 303, 307, 308])
+REDIRECTS: frozenset[Outcome] = frozenset([301, 302, 303, 307, 308])
 
-_FAILURES: Dict[Outcome, str] = {each: str(each) for each in UNSEEN.union(UNSERVED, [500])}
+_FAILURES: dict[Outcome, str] = {each: str(each) for each in UNSEEN.union(UNSERVED, [500])}
 _FAILURES["misdirected"] = "connection"
 
 
@@ -39,6 +37,6 @@ def is_rejection(outcome: Outcome) -> bool:
     return isinstance(outcome, int) and 400 <= outcome <= 500 and outcome != 429
 
 
-def failure_of(outcome: Outcome) -> Optional[str]:
+def failure_of(outcome: Outcome) -> str | None:
     """Returns the kind of failure for a report. The status 429 is no failure, because it can be meant for this caller."""
     return _FAILURES.get(outcome)

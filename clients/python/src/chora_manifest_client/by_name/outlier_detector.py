@@ -3,9 +3,7 @@
 Each outcome takes constant time, however many instances the service has.
 """
 
-from __future__ import annotations
-
-from typing import Dict, FrozenSet, Optional, Sequence
+from collections.abc import Sequence
 
 from ..recent_map import RecentMap
 from .circuit_breaker import CircuitBreaker
@@ -35,7 +33,7 @@ class RecentResponses:
         #: Whether the latest request that was served has got the status 500 or 429.
         self.has_just_failed = False
         self.is_outlier = False
-        self.latest: Optional[Outcome] = None
+        self.latest: Outcome | None = None
         #: How many attempts must be served before the instance counts as working again.
         self.until_steady = 0
         #: How often a pause has ended early since a request last worked.
@@ -75,7 +73,7 @@ class RecentResponses:
 
 class OutlierDetector:
     def __init__(self) -> None:
-        self._siblings: FrozenSet[RecentResponses] = frozenset()
+        self._siblings: frozenset[RecentResponses] = frozenset()
         #: How many of the siblings are outliers.
         self._outliers = 0
         #: How many of the siblings have served their last three attempts.
@@ -83,7 +81,7 @@ class OutlierDetector:
         self._failing_requests = FailingRequests()
         self._error_test, self._server_error_test, self._unserved_test = ErrorTest(), ErrorTest(), CusumTest()
         #: The paused instances that accept connections. Bad requests may have caused their failures.
-        self._doubted: Dict[RecentResponses, CircuitBreaker] = {}
+        self._doubted: dict[RecentResponses, CircuitBreaker] = {}
 
     def update(self, siblings: Sequence[RecentResponses]) -> None:
         """Takes the instances that may get calls."""

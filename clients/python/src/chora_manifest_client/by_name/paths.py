@@ -1,9 +1,6 @@
 """Keeps a path below the base path of an instance."""
 
-from __future__ import annotations
-
 import re
-from typing import List
 
 _DOTS_OR_BACKSLASH = re.compile(r"/(?:\.|%2[eE])|\\")
 
@@ -15,7 +12,7 @@ def resolve_dots(path: str) -> str:
     """
     if not _DOTS_OR_BACKSLASH.search(path):
         return path
-    kept: List[str] = []
+    kept: list[str] = []
     dots = ""
     for segment in path.replace("\\", "%5C").split("/")[1:]:
         dots = segment.lower().replace("%2e", ".")

@@ -4,10 +4,8 @@ A library keeps its cookies and credentials only while the host stays the same, 
 service. The instance is therefore remembered beside the URL, for the thread or the task that has got the redirect.
 """
 
-from __future__ import annotations
-
 import contextvars
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 from urllib.parse import unquote_plus
 
 from .addresses import Link
@@ -15,12 +13,12 @@ from .target import Target
 
 
 class Redirect(NamedTuple):
-    url: Tuple[str, bytes]
+    url: tuple[str, bytes]
     target: Target
     keeps_method: bool
 
 
-_latest: contextvars.ContextVar[Optional[Redirect]] = contextvars.ContextVar("manifest_redirect", default=None)
+_latest: contextvars.ContextVar[Redirect | None] = contextvars.ContextVar("manifest_redirect", default=None)
 
 
 def note_redirect(link: Link, status: int) -> None:
@@ -28,7 +26,7 @@ def note_redirect(link: Link, status: int) -> None:
     _latest.set(Redirect(url, link.target, status in (307, 308)))
 
 
-def followed_redirect(method: str, name: str, path: str, query: str) -> Optional[Redirect]:
+def followed_redirect(method: str, name: str, path: str, query: str) -> Redirect | None:
     """Returns the latest redirect if this call follows it. Any other call ends that redirect.
 
     A GET may be repeated, because programs poll for a result.
@@ -47,6 +45,6 @@ def end_redirect() -> None:
     _latest.set(None)
 
 
-def _comparable(name: str, path: str, query: str) -> Tuple[str, bytes]:
+def _comparable(name: str, path: str, query: str) -> tuple[str, bytes]:
     """Each library quotes a ``Location`` in its own way, and decodes its other characters differently."""
     return name, unquote_plus(f"{path}?{query}").encode("ascii", "ignore")

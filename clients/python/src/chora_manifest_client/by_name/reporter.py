@@ -3,12 +3,11 @@
 It does no I/O. The TypeScript client has the same rules, and both clients pass ``test/client-cases/report-cases.json``.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import weakref
-from typing import TYPE_CHECKING, Callable, Dict, List, Optional, Tuple
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from ..errors import ManifestError
 from .circuit_breaker import CircuitBreaker
@@ -107,7 +106,7 @@ class _Tally:
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 
 
-_Tallies = Dict[CircuitBreaker, _Tally]
+_Tallies = dict[CircuitBreaker, _Tally]
 
 
 class Reporter:
@@ -117,7 +116,7 @@ class Reporter:
         self,
         monotonic: Callable[[], float],
         after: Callable[[float, Callable[[], None]], None],
-        caller: Callable[[], Optional[Fields]],
+        caller: Callable[[], Fields | None],
         send: Callable[[Fields], object],
     ) -> None:
         """Nothing is counted or sent while ``caller`` returns ``None``. ``after`` may raise ``RuntimeError``."""
@@ -132,9 +131,9 @@ class Reporter:
         #: A service is counted only from a failure on.
         self._counted: weakref.WeakKeyDictionary[Balancer, _Tallies] = weakref.WeakKeyDictionary()
         #: The counted services that were called since the last report, or whose report is repeated. Only they need a timer.
-        self._due: Dict[Balancer, _Tallies] = {}
+        self._due: dict[Balancer, _Tallies] = {}
 
-    def note(self, balancer: Balancer, target: Target, failure: Optional[str], is_first: bool) -> None:
+    def note(self, balancer: Balancer, target: Target, failure: str | None, is_first: bool) -> None:
         """Counts an attempt. ``failure`` is ``None`` if the attempt has worked. ``is_first`` is false for a retry."""
         # Only its own region can judge a copy. A call to a copy still shows that the service is called.
         is_copy = bool(target.record.get("datacenter"))
@@ -177,7 +176,7 @@ class Reporter:
             if isinstance(error, ManifestError) and not error.retryable:
                 self._quiet_until = now + _QUIET_AFTER_REFUSAL_SECONDS
 
-    def _take(self, balancer: Balancer, tallies: _Tallies, now: float) -> List[Fields]:
+    def _take(self, balancer: Balancer, tallies: _Tallies, now: float) -> list[Fields]:
         counts = [tally.take(balancer, now) for tally in tallies.values()]
         self._counted[balancer] = {breaker: tally for breaker, tally in tallies.items() if tally.carried}
         if not self._counted[balancer]:
@@ -201,9 +200,9 @@ def _add_counts(one: Fields, other: Fields) -> Fields:
     return {**one, **other, **sums}
 
 
-def _worst_of(counts: List[Fields]) -> List[Fields]:
+def _worst_of(counts: list[Fields]) -> list[Fields]:
     """Names each instance once. Several balancers can have called the same instance."""
-    merged: Dict[Tuple[str, str], Fields] = {}
+    merged: dict[tuple[str, str], Fields] = {}
     for each in counts:
         key = (each["name"], each["id"])
         known = merged.get(key)

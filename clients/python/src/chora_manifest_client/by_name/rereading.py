@@ -3,14 +3,12 @@
 A cache can be behind without knowing it: for a moment after each change, and for many seconds after a freeze of its process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import functools
 import threading
 from contextlib import suppress
-from typing import NamedTuple, Optional, Tuple
+from typing import NamedTuple
 
 from ..cached_registry import CachedRegistry, _Question
 from ..errors import ManifestError
@@ -36,7 +34,7 @@ class Rereading:
         self._monotonic = balancer.settings.monotonic
         #: The lock is reentrant, because a signal handler may make a call.
         self._lock = threading.RLock()
-        self._latest: Optional[_Read] = None
+        self._latest: _Read | None = None
         self._quiet_until = float("-inf")
 
     def read(self, cache: CachedRegistry) -> None:
@@ -49,7 +47,7 @@ class Rereading:
             with suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(asyncio.wrap_future(read.ended), read.awaited_until - self._monotonic())
 
-    def _awaited_read(self, cache: CachedRegistry) -> Optional[_Read]:
+    def _awaited_read(self, cache: CachedRegistry) -> _Read | None:
         """Begins a read if one is due."""
         with self._lock:
             read, now = self._latest, self._monotonic()
@@ -82,5 +80,5 @@ class Rereading:
             read.ended.set_result(None)
 
 
-def _key_of(record: ServiceRecord) -> Tuple[object, ...]:
+def _key_of(record: ServiceRecord) -> tuple[object, ...]:
     return record["id"], record.get("lease_id"), str(record["interfaces"]), record["status"], bool(record.get("draining"))

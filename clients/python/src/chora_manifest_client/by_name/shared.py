@@ -1,10 +1,8 @@
 """What all adapters of one client share: the cache with its watches, and the balancers with their memory of failures."""
 
-from __future__ import annotations
-
 import functools
 import weakref
-from typing import Optional, cast
+from typing import cast
 
 from .. import fork_safety
 from ..cached_registry import CachedRegistry, _Question
@@ -35,7 +33,7 @@ class CalledService:
 class Group:
     """The services of the adapters that have the same interface, zone and reporter. It refers to no cache and no client."""
 
-    def __init__(self, client: ManifestClient, interface: str, zone: str, reporter: Optional[Reporter]) -> None:
+    def __init__(self, client: ManifestClient, interface: str, zone: str, reporter: Reporter | None) -> None:
         clock = client._calls.environment
         self.addresses = Addresses(clock.monotonic)
         self._settings = Settings(interface, zone, clock.monotonic, clock.random, reporter)
@@ -71,6 +69,6 @@ def cache_of(client: ManifestClient) -> CachedRegistry:
     return _caches.get(client) or _caches.setdefault(client, CachedRegistry(cast(ManifestClient, weakref.proxy(client))))
 
 
-def group_of(cache: CachedRegistry, interface: str, zone: str, reporter: Optional[Reporter]) -> Group:
+def group_of(cache: CachedRegistry, interface: str, zone: str, reporter: Reporter | None) -> Group:
     groups, key = _groups.setdefault(cache, RecentMap(_MAX_GROUPS)), (interface, zone, reporter)
     return groups.get(key) or groups.setdefault(key, Group(cache._client, interface, zone, reporter))

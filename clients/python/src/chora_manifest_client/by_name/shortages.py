@@ -1,17 +1,15 @@
 """Tells from an error whether the caller itself lacks something, which is no fault of the called instance."""
 
-from __future__ import annotations
-
 import errno
 import re
 import socket
 import ssl
-from typing import Dict, Optional, Sequence
+from collections.abc import Sequence
 
 from .outcomes import Outcome, Shortage
 from .target import Target
 
-_SHORTAGES: Dict[Optional[int], Shortage] = {
+_SHORTAGES: dict[int | None, Shortage] = {
     errno.EMFILE: "descriptors",
     errno.ENFILE: "descriptors",
     errno.EADDRNOTAVAIL: "ports",
@@ -20,7 +18,7 @@ _SHORTAGES: Dict[Optional[int], Shortage] = {
     errno.ENOBUFS: "memory",
 }
 
-_ADVICE: Dict[Outcome, str] = {
+_ADVICE: dict[Outcome, str] = {
     "descriptors": "has no file descriptors left. Look for files or connections that it never closes, or raise its limit",
     "ports": "has no local ports left. Reuse connections, or widen the range of local ports",
     "memory": "gets no memory for a connection. Free some memory on its host, or raise its limit",
@@ -29,7 +27,7 @@ _ADVICE: Dict[Outcome, str] = {
 _IPV4_HOST = re.compile(r"[\d.]+(?::\d+)?")
 
 
-def shortage_among(causes: Sequence[BaseException], target: Target) -> Optional[Shortage]:
+def shortage_among(causes: Sequence[BaseException], target: Target) -> Shortage | None:
     """``causes`` are an error and all that it wraps."""
     return next(filter(None, (_shortage_of(each, target) for each in causes if isinstance(each, OSError))), None)
 
@@ -38,7 +36,7 @@ def describe_shortage(shortage: Outcome, target: Target, error: BaseException) -
     return f"The call to {target.record['name']} was not sent, because this process {_ADVICE[shortage]}. ({error})"
 
 
-def _shortage_of(error: OSError, target: Target) -> Optional[Shortage]:
+def _shortage_of(error: OSError, target: Target) -> Shortage | None:
     # These errors have codes of the TLS library.
     if isinstance(error, ssl.SSLError):
         return None
@@ -52,7 +50,7 @@ def _shortage_of(error: OSError, target: Target) -> Optional[Shortage]:
     return _SHORTAGES.get(error.errno)
 
 
-def _try_socket(family: int, host: str = "") -> Optional[int]:
+def _try_socket(family: int, host: str = "") -> int | None:
     """Opens a UDP socket, binds it to ``host`` if there is one, and closes it. Returns the code of the error, if any."""
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as probe:

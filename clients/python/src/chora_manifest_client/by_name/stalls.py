@@ -1,12 +1,9 @@
 """Notices when the caller's own event loop was blocked, so that no instance is blamed for the lost time."""
 
-from __future__ import annotations
-
 import asyncio
 import collections
 import contextvars
 import threading
-from typing import Deque, Optional, Tuple
 
 from .call import Call
 from .outcomes import Outcome
@@ -28,8 +25,8 @@ class StallDetector:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self._open_calls = 0
-        self._next_tick_at: Optional[float] = None
-        self._stalls: Deque[Tuple[float, float]] = collections.deque(maxlen=_REMEMBERED_STALLS)
+        self._next_tick_at: float | None = None
+        self._stalls: collections.deque[tuple[float, float]] = collections.deque(maxlen=_REMEMBERED_STALLS)
 
     def enter(self) -> None:
         """Begins to watch for a call, which must ``leave`` when it ends."""
@@ -70,7 +67,7 @@ _of_thread = threading.local()
 def get_stall_detector() -> StallDetector:
     """Returns the detector of the running loop."""
     loop = asyncio.get_running_loop()
-    detector: Optional[StallDetector] = getattr(_of_thread, "detector", None)
+    detector: StallDetector | None = getattr(_of_thread, "detector", None)
     if detector is None or detector.loop is not loop:
         detector = _of_thread.detector = StallDetector(loop)
     return detector

@@ -1,8 +1,5 @@
 """Translates between the URLs of a service and those of one instance."""
 
-from __future__ import annotations
-
-from typing import Optional, Tuple
 
 from ..hidden_secrets import without_hidden_parts
 from ..records import ServiceRecord
@@ -31,7 +28,7 @@ class Target:
         #: The base path, without a slash at its end.
         self.prefix = self._path.removesuffix("/")
 
-    def path_and_query(self, path: str, query: str) -> Tuple[str, str]:
+    def path_and_query(self, path: str, query: str) -> tuple[str, str]:
         """Returns these parts of the URL at this instance. The path ``/`` means the registered address itself."""
         if self._query:
             query = f"{self._query}&{query}" if query else self._query
@@ -41,7 +38,7 @@ class Target:
         path, query = self.path_and_query(path, query)
         return f"{self.scheme}://{self.authority}{path}{'?' if query else ''}{query}"
 
-    def named_path_and_query(self, path: str, query: str) -> Optional[Tuple[str, str]]:
+    def named_path_and_query(self, path: str, query: str) -> tuple[str, str] | None:
         """Reverses ``path_and_query``. Returns ``None`` if no URL of the service leads to the path."""
         is_itself = path == (self._path or "/")
         if not is_itself and (not path.startswith(f"{self.prefix}/") or path == f"{self.prefix}/"):

@@ -1,8 +1,7 @@
 """Hands a stream or a large body to an HTTP library."""
 
-from __future__ import annotations
-
-from typing import Any, AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator
+from typing import Any
 
 from .call import Call
 

@@ -1,15 +1,14 @@
 """Ends an attempt from outside, while its HTTP library waits for the response."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from types import FrameType
-from typing import Any, Callable, Optional, Set, Type
+from typing import Any
 
 from .. import clock, fork_safety, green
 
@@ -21,7 +20,7 @@ class Watchdog:
     """One thread watches all open waits. It runs only while there are some."""
 
     def __init__(self) -> None:
-        self.waits: Set[Wait] = set()
+        self.waits: set[Wait] = set()
         self._running = threading.Lock()
 
     def add(self, wait: Wait) -> None:
@@ -52,7 +51,7 @@ class Watchdog:
 class Wait:
     """Surrounds the sending of one attempt. If ``must_move_on`` returns true meanwhile, the block raises ``timeout_error``."""
 
-    def __init__(self, watchdog: Watchdog, must_move_on: Callable[[], bool], timeout_error: Type[Exception]) -> None:
+    def __init__(self, watchdog: Watchdog, must_move_on: Callable[[], bool], timeout_error: type[Exception]) -> None:
         self.must_move_on = must_move_on
         self.began_at = clock.monotonic()
         self._watchdog = watchdog
@@ -62,7 +61,7 @@ class Wait:
     def __enter__(self) -> None:
         self._watchdog.add(self)
 
-    def __exit__(self, _kind: Any, error: Optional[BaseException], _traceback: Any) -> None:
+    def __exit__(self, _kind: Any, error: BaseException | None, _traceback: Any) -> None:
         self._watchdog.waits.discard(self)
         if self._is_interrupted and self._explains(error):
             raise self._timeout_error("The instance does not respond, and the registry has found it unhealthy.") from None
@@ -75,7 +74,7 @@ class Wait:
         """The watchdog calls this from its own thread, until the wait has ended."""
         raise NotImplementedError
 
-    def _explains(self, error: Optional[BaseException]) -> bool:
+    def _explains(self, error: BaseException | None) -> bool:
         """Returns whether the interruption has caused the error."""
         raise NotImplementedError
 
@@ -85,8 +84,8 @@ class TaskWait(Wait):
 
     def __enter__(self) -> None:
         task: Any = asyncio.current_task()
-        self._task: Any = task
-        self._earlier_cancellations = self._task.cancelling() if sys.version_info >= (3, 11) else 0
+        self._task: asyncio.Task[Any] = task
+        self._earlier_cancellations = self._task.cancelling()
         super().__enter__()
 
     def interrupt(self) -> None:
@@ -97,8 +96,8 @@ class TaskWait(Wait):
         if self._is_open and not self._is_interrupted:
             self._is_interrupted = self._task.cancel()
 
-    def _explains(self, error: Optional[BaseException]) -> bool:
-        is_only_cause = sys.version_info < (3, 11) or self._task.uncancel() <= self._earlier_cancellations
+    def _explains(self, error: BaseException | None) -> bool:
+        is_only_cause = self._task.uncancel() <= self._earlier_cancellations
         return is_only_cause and isinstance(error, asyncio.CancelledError)
 
 
@@ -124,11 +123,11 @@ class ThreadWait(Wait):
                 # The method of a TLS socket would also discard the TLS state that the waiting thread still uses.
                 plain.shutdown(socket.SHUT_RDWR)
 
-    def _explains(self, error: Optional[BaseException]) -> bool:
+    def _explains(self, error: BaseException | None) -> bool:
         return isinstance(error, Exception)
 
 
-def _find_socket(frame: Optional[FrameType], adapter_frame: FrameType) -> Optional[socket.socket]:
+def _find_socket(frame: FrameType | None, adapter_frame: FrameType) -> socket.socket | None:
     """Returns the innermost socket that is in use below the frame of the adapter."""
     found = None
     while frame is not None and frame is not adapter_frame:

@@ -1,11 +1,10 @@
 """Connects reporters with a client, which gives them their name and sends their reports."""
 
-from __future__ import annotations
-
 import os
 import uuid
 import weakref
-from typing import Callable, Dict, Literal, Optional, Union
+from collections.abc import Callable
+from typing import Literal
 
 from .. import arguments, fork_safety
 from ..client import ManifestClient
@@ -13,13 +12,13 @@ from ..member import Request
 from .first_attempts import Fields
 from .reporter import Reporter
 
-ReportAs = Union[str, Literal[False], None]
+ReportAs = str | Literal[False] | None
 
 #: The reporters of each client, by the option ``report_as``.
-_reporters: weakref.WeakKeyDictionary[ManifestClient, Dict[Optional[str], Reporter]] = weakref.WeakKeyDictionary()
+_reporters: weakref.WeakKeyDictionary[ManifestClient, dict[str | None, Reporter]] = weakref.WeakKeyDictionary()
 
 
-def reporter_of(client: ManifestClient, report_as: ReportAs) -> Optional[Reporter]:
+def reporter_of(client: ManifestClient, report_as: ReportAs) -> Reporter | None:
     if report_as is False:
         return None
     name = None if report_as is None else arguments.service_name(report_as, "report_as")
@@ -27,12 +26,12 @@ def reporter_of(client: ManifestClient, report_as: ReportAs) -> Optional[Reporte
     return known.get(name) or known.setdefault(name, _new_reporter(client, name))
 
 
-def _new_reporter(client: ManifestClient, name: Optional[str]) -> Reporter:
+def _new_reporter(client: ManifestClient, name: str | None) -> Reporter:
     # The reporter must not refer to the client, which could then never be collected.
     calls, leases, place = client._calls, weakref.ref(client._leases), client._own
     suffix = uuid.uuid4().hex[:8]
 
-    def caller() -> Optional[Fields]:
+    def caller() -> Fields | None:
         own = known.own_instance if (known := leases()) else None
         calling = own
         if name is not None and not (own and own["name"] == name):

@@ -5,8 +5,6 @@ when the instance is elected, and ends the term when the instance loses its plac
 and confirms a handover to the registry only after the program's ``lead`` function has ended.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
@@ -14,8 +12,9 @@ import os
 import queue
 import threading
 import weakref
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional
+from typing import Any
 
 from .. import arguments, fork_safety
 from ..errors import LockLostError, ManifestError
@@ -53,8 +52,8 @@ class Candidacy:
         calls: RegistryCalls,
         name: str,
         instance_id: str,
-        runner: Optional[LeadRunner],
-        lease_id: Callable[[], Optional[int]],
+        runner: LeadRunner | None,
+        lease_id: Callable[[], int | None],
         hurry: Callable[[], None],
     ) -> None:
         """``lease_id`` returns the instance's current lease, and ``hurry`` asks for a heartbeat at once."""
@@ -66,27 +65,27 @@ class Candidacy:
         self._now = calls.environment.monotonic
         self._pid = os.getpid()
         self._lock = threading.RLock()
-        self._bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
         #: The grant of the latest term, until its ``lead`` function has ended. ``_idle`` is set then.
-        self._grant: Optional[Grant] = None
+        self._grant: Grant | None = None
         self._idle = Latch()
         self._ttl_seconds = math.inf
         #: The token that the registry gave this instance last, until the instance has to give it back.
-        self._token: Optional[int] = None
+        self._token: int | None = None
         #: The tokens to give back, each with the time after which the registry no longer waits for that.
-        self._owed: Dict[int, float] = {}
+        self._owed: dict[int, float] = {}
         #: Tokens up to this one were taken away, so a late response with such a token begins no term.
         self._lost_token = 0
         #: Heartbeats that were sent before this time begin no term, because the instance has stepped down since.
         self._not_before = -math.inf
         self._pauses = 0
         #: These requests are sent when the ``lead`` function has ended. Each of them counts as a pause until then.
-        self._postponed: List[Callable[[], object]] = []
+        self._postponed: list[Callable[[], object]] = []
         self._over = Latch()
         self._is_finished = False
         #: A ``lead`` function that did not return in time is not awaited a second time.
-        self._overdue: Optional[Grant] = None
-        self._watch: Optional[Watch] = None
+        self._overdue: Grant | None = None
+        self._watch: Watch | None = None
         self._thread = fork_safety.daemon_thread(self._run, f"lead-{self}")
 
     def start(self, ttl_seconds: float) -> None:
@@ -97,7 +96,7 @@ class Candidacy:
         fork_safety.daemon_thread(self._follow, f"candidate-{self}").start()
 
     @property
-    def held_grant(self) -> Optional[Grant]:
+    def held_grant(self) -> Grant | None:
         """The grant of the current term, or ``None`` if the instance does not lead now."""
         grant = self._grant
         return grant if grant is not None and grant.held else None
@@ -110,7 +109,7 @@ class Candidacy:
         due_seconds = grant.seconds_to_renewal
         return min(planned_seconds, due_seconds if due_seconds > 0 else min(RETRY_SECONDS * 2, grant.left_seconds / 4))
 
-    def note_heartbeat(self, sent_at: float, token: Optional[int], ttl_seconds: Optional[float]) -> None:
+    def note_heartbeat(self, sent_at: float, token: int | None, ttl_seconds: float | None) -> None:
         """Takes the result of a heartbeat. ``token`` is ``None`` if the instance is not the leader, or is not listed."""
         with self._lock:
             self._ttl_seconds = ttl_seconds or self._ttl_seconds
@@ -129,7 +128,7 @@ class Candidacy:
                     self._idle, self._grant = Latch(), grant
                     self._bell.put(None)
 
-    def _lose(self, token: Optional[int]) -> None:
+    def _lose(self, token: int | None) -> None:
         if token is not None and token > self._lost_token:
             self._lost_token = token
             self._give_back(token, _REPLACED)
@@ -316,7 +315,7 @@ class Candidacy:
 
     def _follow(self) -> None:
         query = (("service", self._name), ("instance_id", self._instance_id))
-        shown: Optional[int] = None
+        shown: int | None = None
         while not (self._over.is_set or self._calls.is_closed):
             try:
                 watch = self._watch = Watch(self._calls, query, initial=True)
@@ -330,12 +329,12 @@ class Candidacy:
                 _logger.info("%s cannot watch itself, and learns of elections only from heartbeats: %s", self, error)
             self._over.wait(max(_PAUSE_SECONDS, self._ttl_seconds * RENEWAL_SHARE))
 
-    def _note_record(self, record: Mapping[str, Any], shown: Optional[int]) -> Optional[int]:
+    def _note_record(self, record: Mapping[str, Any], shown: int | None) -> int | None:
         """Returns the record's token if it is that of this process. ``shown`` is the result for the previous record.
 
         A watch can be behind the heartbeats, so a record without a token ends only a term that the same watch has shown.
         """
-        token: Optional[int] = None if record["status"] == "down" else record.get("leader_token")
+        token: int | None = None if record["status"] == "down" else record.get("leader_token")
         with self._lock:
             if shown != token:
                 self._lose(shown)

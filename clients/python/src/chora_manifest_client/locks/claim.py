@@ -4,14 +4,13 @@ One thread claims the lock and renews the claim. A second thread long-polls the 
 a revocation at once. The renewals report both too, so a long poll at a member that hangs delays nothing by more than a renewal.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import queue
 import secrets
 import threading
-from typing import Any, Dict, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 
 from .. import arguments, fork_safety
 from ..errors import LockBusyError, ManifestError, RateLimitError, UnavailableError
@@ -33,9 +32,9 @@ _RETURNS = ("state", "ttl")
 class Claim:
     """Waits for a lock and keeps it. ``settled`` is set when there is a ``grant``, or an ``error`` that ends the wait."""
 
-    def __init__(self, calls: RegistryCalls, name: str, fields: Mapping[str, Any], wait_seconds: Optional[float]) -> None:
-        self.grant: Optional[Grant] = None
-        self.error: Optional[Exception] = None
+    def __init__(self, calls: RegistryCalls, name: str, fields: Mapping[str, Any], wait_seconds: float | None) -> None:
+        self.grant: Grant | None = None
+        self.error: Exception | None = None
         self.settled = Latch()
         #: The program has released the lock while it held it, so the end of the grant is no loss.
         self.is_given_up = False
@@ -47,23 +46,23 @@ class Claim:
         self._gives_up_at = math.inf if wait_seconds is None else self._now() + wait_seconds
         self._path = self._new_path()
         #: The latest response about the claim at ``_path``, or ``None`` if the registry has not confirmed that claim.
-        self._record: Optional[Dict[str, Any]] = None
+        self._record: dict[str, Any] | None = None
         self._sent_at = -math.inf
         self._may_exist = False
         self._failures = 0
-        self._last_failure: Optional[ManifestError] = None
+        self._last_failure: ManifestError | None = None
         self._stopped = Latch()
         #: A release waits for a request that creates the claim, which it could otherwise overtake.
         self._turn = threading.RLock()
         #: The long poll puts the path of a claim and its record here, or ``None`` as the record if the claim has ended.
-        self._news: "queue.SimpleQueue[Any]" = queue.SimpleQueue()
+        self._news: queue.SimpleQueue[Any] = queue.SimpleQueue()
 
     def start(self) -> None:
         """Claims the lock in the background."""
         self._calls.check_open()
         fork_safety.daemon_thread(self._run, f"lock-{self._name}").start()
 
-    def stop(self, reason: str, error: Optional[Exception] = None) -> None:
+    def stop(self, reason: str, error: Exception | None = None) -> None:
         """Ends the wait or the grant, and the renewals. It sends nothing, because the holder may still have to stop."""
         self._stopped.set()
         self._news.put(None)
@@ -108,7 +107,7 @@ class Claim:
         self._calls.discover()
         self._keep(grant)
 
-    def _wait_for_grant(self) -> Optional[Grant]:
+    def _wait_for_grant(self) -> Grant | None:
         """Returns ``None`` if the claim was stopped."""
         delay_seconds = self._ask_while_waiting(self._calls.timeout_seconds)
         # The first request fails like any other call, so that a wrong address is noticed. Later outages are outlasted.
@@ -182,7 +181,7 @@ class Claim:
         self._record = self._record_at(request, limit_seconds)
         self._sent_at = sent_at
 
-    def _record_at(self, request: Request, limit_seconds: Optional[float] = None) -> Optional[Dict[str, Any]]:
+    def _record_at(self, request: Request, limit_seconds: float | None = None) -> dict[str, Any] | None:
         """Returns ``None`` if the claim has ended."""
         try:
             return dict(self._calls.call(request, limit_seconds).content)
@@ -255,7 +254,7 @@ class Claim:
         return LockBusyError("lock_busy", message, retryable=True, details={"holder": holder, "ahead": record.get("ahead")})
 
 
-def _reason_of_loss(record: Optional[Mapping[str, Any]]) -> Optional[str]:
+def _reason_of_loss(record: Mapping[str, Any] | None) -> str | None:
     if record is None:
         return "its lease has ended in the registry"
     if record["state"] != "revoked":

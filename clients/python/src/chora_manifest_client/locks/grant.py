@@ -4,11 +4,9 @@ The registry counts a lease from the moment at which a renewal arrives. The clie
 sent that renewal, and gives up before the whole lease is over. So a holder stops before the next one can begin.
 """
 
-from __future__ import annotations
-
 import math
 import os
-from typing import Callable, List, Optional
+from collections.abc import Callable
 
 from ..errors import LockLostError
 from .latch import Latch
@@ -39,7 +37,7 @@ class Grant:
         self._sent_at = sent_at
         self._monotonic = monotonic
         self._pid = os.getpid()
-        self._reasons: List[str] = []
+        self._reasons: list[str] = []
         self._ended = Latch()
 
     @property
@@ -62,7 +60,7 @@ class Grant:
         return self._sent_at + self._ttl_seconds * RENEWAL_SHARE - self._monotonic()
 
     @property
-    def error(self) -> Optional[LockLostError]:
+    def error(self) -> LockLostError | None:
         """The error that names why the grant has ended, or ``None`` while it holds."""
         if self.held:
             return None
@@ -74,21 +72,21 @@ class Grant:
         if error := self.error:
             raise error
 
-    def wait_lost(self, timeout: Optional[float] = None) -> bool:
+    def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until the grant ends, but at most ``timeout`` seconds. Returns whether it has ended."""
         deadline = self._deadline_of(timeout)
         while self.held and (seconds := deadline - self._monotonic()) > 0:
             self._ended.wait(min(seconds, self.left_seconds))
         return not self.held
 
-    async def wait_lost_async(self, timeout: Optional[float] = None) -> bool:
+    async def wait_lost_async(self, timeout: float | None = None) -> bool:
         """See ``wait_lost``."""
         deadline = self._deadline_of(timeout)
         while self.held and (seconds := deadline - self._monotonic()) > 0:
             await self._ended.wait_async(min(seconds, self.left_seconds))
         return not self.held
 
-    def _deadline_of(self, timeout: Optional[float]) -> float:
+    def _deadline_of(self, timeout: float | None) -> float:
         return math.inf if timeout is None else self._monotonic() + timeout
 
     def extend(self, sent_at: float) -> None:

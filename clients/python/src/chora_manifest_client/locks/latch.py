@@ -1,11 +1,9 @@
 """An event that happens once, for threads, event loops and signal handlers."""
 
-from __future__ import annotations
-
 import asyncio
 import queue
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Callable, List, Optional
 
 
 class Latch:
@@ -13,8 +11,8 @@ class Latch:
 
     def __init__(self) -> None:
         self.is_set = False
-        self._bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
-        self._listeners: List[Callable[[], None]] = []
+        self._bell: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._listeners: list[Callable[[], None]] = []
 
     def set(self) -> None:
         """Wakes all who wait, now and later."""
@@ -23,7 +21,7 @@ class Latch:
         for listener in list(self._listeners):
             listener()
 
-    def wait(self, seconds: Optional[float] = None) -> bool:
+    def wait(self, seconds: float | None = None) -> bool:
         """Returns whether the latch was set in time."""
         if not self.is_set:
             with suppress(queue.Empty):
@@ -31,10 +29,10 @@ class Latch:
                 self._bell.put(None)  # Each thread that wakes up wakes the next one.
         return self.is_set
 
-    async def wait_async(self, seconds: Optional[float] = None) -> bool:
+    async def wait_async(self, seconds: float | None = None) -> bool:
         """See ``wait``."""
         loop = asyncio.get_running_loop()
-        woken: "asyncio.Future[None]" = loop.create_future()
+        woken: asyncio.Future[None] = loop.create_future()
 
         def wake() -> None:
             with suppress(RuntimeError):  # the loop is closed

@@ -1,15 +1,13 @@
 """``with client.lock(...)``: a lock that is held while a block of the program runs."""
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import inspect
 import logging
 import os
-import sys
 import weakref
-from typing import Any, Callable, Optional
+from collections.abc import Callable
+from typing import Any
 
 from .. import arguments, fork_safety
 from ..call_threads import in_own_thread
@@ -20,7 +18,7 @@ from .grant import Grant
 
 _logger = logging.getLogger("chora_manifest_client")
 
-OnLost = Optional[Callable[[LockLostError], object]]
+OnLost = Callable[[LockLostError], object] | None
 
 
 class _LockBase:
@@ -30,10 +28,10 @@ class _LockBase:
         self,
         calls: RegistryCalls,
         name: str,
-        ttl: Optional[float],
-        wait: Optional[float],
-        environment: Optional[str],
-        owner: Optional[str],
+        ttl: float | None,
+        wait: float | None,
+        environment: str | None,
+        owner: str | None,
         on_lost: OnLost,
     ) -> None:
         self.name = arguments.service_name(name)
@@ -45,9 +43,9 @@ class _LockBase:
             message = "on_lost must not be a coroutine function. Await lock.wait_lost() in a task instead."
             raise ValidationError("validation_error", message, field="on_lost")
         self._calls = calls
-        self._claim: Optional[Claim] = None
+        self._claim: Claim | None = None
         #: The process that waits for the lock or has it. It is ``None`` before ``acquire`` and after ``release``.
-        self._owner_pid: Optional[int] = None
+        self._owner_pid: int | None = None
         self._is_in_block = False
 
     @property
@@ -81,7 +79,7 @@ class _LockBase:
         atexit.register(self.close)
         return claim
 
-    def _end(self) -> Optional[Claim]:
+    def _end(self) -> Claim | None:
         """Stops holding. Returns the claim to release, or ``None`` if this process has none."""
         claim = self._claim
         if claim is None or self._owner_pid != os.getpid():
@@ -93,7 +91,7 @@ class _LockBase:
         claim.stop("it was released")
         return claim
 
-    def _loss(self) -> Optional[LockLostError]:
+    def _loss(self) -> LockLostError | None:
         """A forked child leaves the block without an error, because the lock was never its own."""
         return self._grant.error if self._owner_pid == os.getpid() else None
 
@@ -131,11 +129,11 @@ class Lock(_LockBase):
     ``ManifestClient.lock`` creates it. One object serves one thread at a time, and can be used again after the block.
     """
 
-    def acquire(self) -> "Lock":
+    def acquire(self) -> Lock:
         """Waits for the lock, for programs that cannot use a ``with`` block. Call ``release`` afterwards, even after a loss."""
         return self._acquire(is_in_block=False)
 
-    def _acquire(self, is_in_block: bool) -> "Lock":
+    def _acquire(self, is_in_block: bool) -> Lock:
         claim = self._begin(is_in_block)
         try:
             claim.start()
@@ -154,7 +152,7 @@ class Lock(_LockBase):
         if claim := self._end():
             claim.release()
 
-    def wait_lost(self, timeout: Optional[float] = None) -> bool:
+    def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until the lock is lost or released, but at most ``timeout`` seconds. Returns false if it is still held."""
         return self._grant.wait_lost(timeout)
 
@@ -163,10 +161,10 @@ class Lock(_LockBase):
         fork_safety.check()
         self._report_loss(claim, grant)
 
-    def __enter__(self) -> "Lock":
+    def __enter__(self) -> Lock:
         return self._acquire(is_in_block=True)
 
-    def __exit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+    def __exit__(self, kind: object = None, error: BaseException | None = None, *_: Any) -> None:
         loss = self._loss()
         self.release()
         if loss is not None and error is None:
@@ -179,15 +177,15 @@ class AsyncLock(_LockBase):
     A thread sends the renewals, so the lock stays held while the body blocks the event loop.
     """
 
-    _guard_task: "Optional[asyncio.Task[None]]" = None
-    _body: "Optional[asyncio.Task[Any]]" = None
+    _guard_task: asyncio.Task[None] | None = None
+    _body: asyncio.Task[Any] | None = None
     _has_cancelled = False
 
-    async def acquire(self) -> "AsyncLock":
+    async def acquire(self) -> AsyncLock:
         """See ``Lock.acquire``. Without a block, a loss cancels nothing."""
         return await self._acquire(is_in_block=False)
 
-    async def _acquire(self, is_in_block: bool) -> "AsyncLock":
+    async def _acquire(self, is_in_block: bool) -> AsyncLock:
         claim = self._begin(is_in_block)
         self._body, self._has_cancelled = None, False
         try:
@@ -208,7 +206,7 @@ class AsyncLock(_LockBase):
                 self._guard_task.cancel()
             await asyncio.wait([asyncio.wrap_future(in_own_thread(claim.release, f"lock-release-{self.name}"))])
 
-    async def wait_lost(self, timeout: Optional[float] = None) -> bool:
+    async def wait_lost(self, timeout: float | None = None) -> bool:
         """See ``Lock.wait_lost``."""
         return await self._grant.wait_lost_async(timeout)
 
@@ -217,17 +215,17 @@ class AsyncLock(_LockBase):
         if self._report_loss(claim, grant) and self._body is not None:
             self._has_cancelled = self._body.cancel()
 
-    async def __aenter__(self) -> "AsyncLock":
+    async def __aenter__(self) -> AsyncLock:
         await self._acquire(is_in_block=True)
         self._body = asyncio.current_task()
-        if sys.version_info >= (3, 11) and self._body is not None:
+        if self._body is not None:
             self._earlier_cancellations = self._body.cancelling()
         return self
 
-    async def __aexit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+    async def __aexit__(self, kind: object = None, error: BaseException | None = None, *_: Any) -> None:
         loss = self._loss()
         is_own_cancellation = self._has_cancelled
-        if sys.version_info >= (3, 11) and self._has_cancelled and self._body is not None:
+        if self._has_cancelled and self._body is not None:
             # If the program has cancelled the task too, its cancellation must go on.
             is_own_cancellation = self._body.uncancel() <= self._earlier_cancellations
         await self.release()

@@ -1,9 +1,7 @@
 """The blocking calls for locks."""
 
-from __future__ import annotations
-
 import uuid
-from typing import List, Optional, cast
+from typing import cast
 
 from .. import arguments
 from ..filters import query_of
@@ -27,10 +25,10 @@ class LockCalls:
         self,
         name: str,
         *,
-        ttl: Optional[float] = None,
-        wait: Optional[float] = None,
-        environment: Optional[str] = None,
-        owner: Optional[str] = None,
+        ttl: float | None = None,
+        wait: float | None = None,
+        environment: str | None = None,
+        owner: str | None = None,
         on_lost: OnLost = None,
     ) -> Lock:
         """Holds a lock for a ``with`` block. Clients get the lock in the order in which they asked for it.
@@ -59,8 +57,8 @@ class LockCalls:
         return Lock(self._calls, name, ttl, wait, environment, owner, on_lost)
 
     def list_locks(
-        self, *, name: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
-    ) -> List[LockRecord]:
+        self, *, name: str | None = None, environment: str | None = None, consistency: str | None = None
+    ) -> list[LockRecord]:
         """Returns the locks that a client holds or waits for, by name and environment.
 
         Args:
@@ -70,8 +68,8 @@ class LockCalls:
             ValidationError: ``field`` names the wrong argument.
             UnavailableError: no member could be reached.
         """
-        locks: List[LockRecord] = []
-        cursor: Optional[str] = None
+        locks: list[LockRecord] = []
+        cursor: str | None = None
         while True:
             query = query_of(name=name, environment=environment, consistency=consistency, limit=str(_PAGE_SIZE), cursor=cursor)
             page = self._calls.call(Request("GET", "/v1/locks", query, returns=("locks", "next"))).content
@@ -82,7 +80,7 @@ class LockCalls:
                 raise not_a_registry("The server")
             cursor = page["next"]
 
-    def revoke_lock(self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None) -> LockRecord:
+    def revoke_lock(self, name: str, *, environment: str | None = None, fencing_token: int | None = None) -> LockRecord:
         """Takes a lock from its holder. The next client gets the lock when the holder has stopped, or when its ttl ends.
 
         Returns:

@@ -1,12 +1,11 @@
 """One term of a leader, and the ways to run the program's ``lead`` function during it."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import threading
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, Awaitable, Callable, Optional
+from typing import Any
 
 from ..errors import ValidationError
 from .grant import Grant
@@ -43,7 +42,7 @@ class _TermBase:
 class Term(_TermBase):
     """One uninterrupted time for which an instance is the leader. The ``lead`` function gets it as its argument."""
 
-    def wait_lost(self, timeout: Optional[float] = None) -> bool:
+    def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until the term ends, but at most ``timeout`` seconds. Returns whether it has ended."""
         return self._grant.wait_lost(timeout)
 
@@ -51,7 +50,7 @@ class Term(_TermBase):
 class AsyncTerm(_TermBase):
     """The same for a ``lead`` function that is a coroutine function."""
 
-    async def wait_lost(self, timeout: Optional[float] = None) -> bool:
+    async def wait_lost(self, timeout: float | None = None) -> bool:
         """See ``Term.wait_lost``."""
         return await self._grant.wait_lost_async(timeout)
 
@@ -97,9 +96,9 @@ class AsyncLeadRunner(LeadRunner):
 
     def run(self, grant: Grant) -> None:
         ended = Latch()
-        problems: "list[BaseException]" = []
+        problems: list[BaseException] = []
 
-        def note_end(task: "asyncio.Task[None]") -> None:
+        def note_end(task: asyncio.Task[None]) -> None:
             if problem := asyncio.CancelledError() if task.cancelled() else task.exception():
                 problems.append(problem)
             ended.set()

@@ -1,10 +1,8 @@
 """Decides how long a server works after its deregistration, because callers learn of the deregistration late."""
 
-from __future__ import annotations
-
 import math
 import time
-from typing import Callable
+from collections.abc import Callable
 
 from ..exit_handlers import PROPAGATION_SECONDS
 

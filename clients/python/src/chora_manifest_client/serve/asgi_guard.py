@@ -1,10 +1,9 @@
 """Sees the requests of an ASGI application before the application does."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import Any, Awaitable, Callable, Dict, List, Set, Tuple
+from typing import Any
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
@@ -12,7 +11,7 @@ from .feeds import Feeds
 from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
-Message = Dict[str, Any]
+Message = dict[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 Application = Callable[[Message, Receive, Send], Awaitable[None]]
@@ -44,7 +43,7 @@ class AsgiGuard:
         self._mark = mark
         self._arrivals = arrivals
         self._feeds = feeds
-        self.open: Set[Exchange] = set()
+        self.open: set[Exchange] = set()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -112,7 +111,7 @@ def _noting_disconnect(exchange: Exchange, receive: Receive) -> Receive:
     return noting
 
 
-async def _refuse(scope: Message, receive: Receive, send: Send, headers: List[Tuple[str, str]]) -> None:
+async def _refuse(scope: Message, receive: Receive, send: Send, headers: list[tuple[str, str]]) -> None:
     head = {"status": REFUSAL_STATUS, "headers": [(name.encode(), value.encode()) for name, value in headers]}
     if scope["type"] == "http":
         await send({"type": "http.response.start", **head})

@@ -1,7 +1,5 @@
 """Cuts connections off with a reset. After an orderly close, a response without a length would look complete."""
 
-from __future__ import annotations
-
 import os
 import selectors
 import socket

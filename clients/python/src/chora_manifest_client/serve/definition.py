@@ -1,13 +1,12 @@
 """Completes what a program says about its service with the address, the environment and the zone."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re
 import socket
 import sys
-from typing import Any, Callable, Dict, Iterable, Mapping, Optional, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, TypedDict
 
 from .. import arguments
 from ..address import Address
@@ -16,7 +15,6 @@ from ..errors import UnavailableError, ValidationError
 from ..heartbeat_schedule import HookResult
 from ..literals import StrictCheck
 from ..served_as import SERVED_AS_KEY, served_as
-from ..typed_dict import TypedDict
 from .own_host import ReadStatus, outward_host, own_host
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -69,7 +67,7 @@ class Definition:
         version: str,
         options: Mapping[str, Any],
         members: Sequence[Address],
-        environment: Optional[str],
+        environment: str | None,
         read_status: ReadStatus = lambda: {"members": []},
     ) -> None:
         known = ServeOptions.__annotations__
@@ -82,18 +80,18 @@ class Definition:
         self.name = arguments.service_name(name)
         place = {"environment": environment, "zone": os.environ.get("MANIFEST_ZONE")}
         metadata = {**{key: value for key, value in place.items() if value}, **options.get("metadata", {})}
-        self._arguments: Dict[str, Any] = {**options, "name": name, "version": version, "metadata": metadata}
+        self._arguments: dict[str, Any] = {**options, "name": name, "version": version, "metadata": metadata}
         self.mark = served_as(self.name, long_name(metadata.get("environment")))
         self._members = members
         self._read_status = read_status
         self._has_warned = False
 
-    def find_host(self, bound: Optional[str], is_outward: bool = True) -> str:
+    def find_host(self, bound: str | None, is_outward: bool = True) -> str:
         """Raises ``UnavailableError`` if no route leads to a member. Without ``is_outward``, it keeps a loopback host."""
         host = own_host(bound, self._members)
         return outward_host(host, bound, self._read_status) if is_outward else host
 
-    def host(self, bound: Optional[str], is_outward: bool = True) -> Optional[str]:
+    def host(self, bound: str | None, is_outward: bool = True) -> str | None:
         """Returns ``None`` if the caller should try again: the name of a member may exist only while that member runs."""
         try:
             return self.find_host(bound, is_outward)
@@ -105,7 +103,7 @@ class Definition:
             self._has_warned = True
             return None
 
-    def at(self, host: str, port: int, has_tls: bool = False, is_marked: bool = False) -> Dict[str, Any]:
+    def at(self, host: str, port: int, has_tls: bool = False, is_marked: bool = False) -> dict[str, Any]:
         """Returns the arguments of ``registered``. Only a server that refuses the calls for other services is marked."""
         address = address_text(host, port)
         given = self._arguments.get("interfaces", {"REST": "https://{address}" if has_tls else "http://{address}"})

@@ -4,12 +4,10 @@ A stream of events does not say whether it has an end, and a long response looks
 that has once finished a stream serves responses.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import time
-from typing import Hashable, Sequence, Set
+from collections.abc import Hashable, Sequence
 
 from ..recent_map import RecentMap
 from .open_work import Grace, OpenWork, Work
@@ -40,7 +38,7 @@ class Feeds:
         elif work.work is Work.EVENT_STREAM and work.has_lost_caller and work.arrived_at < self._grace.oldest_stream_at:
             self._left_urls.set(work.url, True)
 
-    def find(self, open_work: Sequence[OpenWork]) -> Set[OpenWork]:
+    def find(self, open_work: Sequence[OpenWork]) -> set[OpenWork]:
         """Returns the streams of events that are taken for live feeds, and warns once if another one delays the stop."""
         oldest_at = self._grace.oldest_stream_at
         streams = [each for each in open_work if each.work is Work.EVENT_STREAM]

@@ -1,11 +1,9 @@
 """Sees the requests of a handler of ``http.server``, wsgiref or Werkzeug before the program does."""
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import suppress
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any
 
 from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
 from .arrivals import Arrivals
@@ -23,7 +21,7 @@ class Connection(OpenWork):
     def __init__(self) -> None:
         super().__init__()
         #: This is ``None`` unless the connection waits for a request.
-        self.idle_since: Optional[float] = None
+        self.idle_since: float | None = None
         self.status = 0
         self.are_writes_noted = False
         self.is_refused = False
@@ -31,14 +29,14 @@ class Connection(OpenWork):
 
 
 def guarded_handler(
-    base: Any, mark: str, arrivals: Arrivals, feeds: Feeds, connections: Dict[socket.socket, Connection]
+    base: Any, mark: str, arrivals: Arrivals, feeds: Feeds, connections: dict[socket.socket, Connection]
 ) -> type:
     """Returns a subclass that refuses the requests for other services, and keeps ``connections`` up to date."""
 
     def state_of(handler: Any) -> Connection:
         return connections.get(handler.request) or Connection()
 
-    def refusal_of(handler: Any) -> Optional[List[Tuple[str, str]]]:
+    def refusal_of(handler: Any) -> list[tuple[str, str]] | None:
         return refusal_headers(mark, handler.headers.get_all(SERVICE_HEADER, ()))
 
     def await_request(handler: Any) -> None:
@@ -97,7 +95,7 @@ def guarded_handler(
             state.work = Work.ENDLESS_STREAM
         return True
 
-    def send_response_only(handler: Any, code: int, message: Optional[str] = None) -> None:
+    def send_response_only(handler: Any, code: int, message: str | None = None) -> None:
         state_of(handler).status = code
         base.send_response_only(handler, code, message)
 
@@ -117,11 +115,11 @@ def guarded_handler(
         return base.get_environ(handler)
 
     methods = [setup, handle_one_request, handle_expect_100, parse_request, send_response_only, end_headers, send_header]
-    own: List[Any] = [*methods, finish, get_environ]
+    own: list[Any] = [*methods, finish, get_environ]
     return type(base.__name__, (base,), {each.__name__: each for each in own if hasattr(base, each.__name__)})
 
 
-def _refuse(handler: Any, headers: List[Tuple[str, str]]) -> None:
+def _refuse(handler: Any, headers: list[tuple[str, str]]) -> None:
     handler.close_connection = True
     lines = [f"{handler.protocol_version} {REFUSAL_STATUS} Misdirected Request", *(": ".join(each) for each in headers)]
     with suppress(OSError):

@@ -1,13 +1,12 @@
 """Keeps a registration at an address that its machine has. ``moving.ts`` has the same rule for TypeScript."""
 
-from __future__ import annotations
-
 import json
 import logging
 import re
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, Callable, Dict, Iterator, List, Optional
+from typing import Any
 
 from .. import arguments, fork_safety
 from ..errors import ForbiddenError, ManifestError, ServiceNotFoundError
@@ -22,7 +21,7 @@ LOOK_SECONDS = 5.0
 
 
 @contextmanager
-def following_address(service: Definition, instance: Any, bound: Optional[str], host: str, port: int) -> Iterator[None]:
+def following_address(service: Definition, instance: Any, bound: str | None, host: str, port: int) -> Iterator[None]:
     """Moves a registered instance when its machine has lost the detected address.
 
     It moves back when a lost address is again the route to the members. Any other new route, such as that of a VPN, moves
@@ -30,9 +29,9 @@ def following_address(service: Definition, instance: Any, bound: Optional[str], 
     """
     ended = threading.Event()
     # These are the addresses that the instance has left because its machine lost them, with the oldest first.
-    lost: List[str] = []
+    lost: list[str] = []
 
-    def find_destination(current: str) -> Optional[str]:
+    def find_destination(current: str) -> str | None:
         is_lost = not has_address(current)
         found = service.find_host(bound) if is_lost or lost else current
         # A machine without a network has only its loopback address, which no caller reaches.
@@ -84,7 +83,7 @@ def _move(leases: Leases, name: str, instance_id: str, moved: Callable[[str], st
         if last is None or leases.was_deregistered(name, instance_id):
             return False
         body = json.loads(last.body)
-        changes: Dict[str, Any] = {"interfaces": {kind: moved(text) for kind, text in body["interfaces"].items()}}
+        changes: dict[str, Any] = {"interfaces": {kind: moved(text) for kind, text in body["interfaces"].items()}}
         if isinstance(server := body.get("metadata", {}).get(SERVER_KEY), str):
             changes["metadata"] = {SERVER_KEY: moved(server)}
         if not body.get("checks"):

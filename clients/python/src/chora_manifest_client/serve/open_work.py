@@ -1,11 +1,9 @@
 """Says what a stop waits for."""
 
-from __future__ import annotations
-
 import enum
 import math
 import time
-from typing import Container, Hashable, Tuple
+from collections.abc import Container, Hashable
 
 #: A stream has this time to react to each step of the stop.
 REACTION_SECONDS = 1.0
@@ -58,7 +56,7 @@ class Grace:
         return time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_EVENT_STREAMS + REACTION_SECONDS
 
     @property
-    def awaited_work(self) -> Tuple[Work, ...]:
+    def awaited_work(self) -> tuple[Work, ...]:
         """The kinds of work for which the program's clean-up waits now."""
         is_due = time.monotonic() - self._began_at >= self.seconds * _SHARE_OF_EVENT_STREAMS
         return (Work.REQUEST, Work.FINITE_STREAM) if is_due else (Work.REQUEST, Work.FINITE_STREAM, Work.EVENT_STREAM)
@@ -70,7 +68,7 @@ class OpenWork:
     def __init__(self, work: Work = Work.REQUEST) -> None:
         self.work = work
         #: The path and the query of the request.
-        self.url: Tuple[str, Hashable] = "", None
+        self.url: tuple[str, Hashable] = "", None
         self.arrived_at = time.monotonic()
         self.has_lost_caller = False
         self.is_mcp_feed = False

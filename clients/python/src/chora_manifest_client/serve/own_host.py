@@ -1,7 +1,5 @@
 """Chooses the host at which other machines reach a server. ``own-host.ts`` has the same rule for TypeScript."""
 
-from __future__ import annotations
-
 import http.client
 import ipaddress
 import json
@@ -9,8 +7,9 @@ import os
 import re
 import socket
 import time
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any, Callable, List, Mapping, Optional, Sequence
+from typing import Any
 
 from ..address import Address, parse_addresses
 from ..errors import ManifestError, UnavailableError, ValidationError
@@ -28,7 +27,7 @@ _ALL_INTERFACES = ("0.0.0.0", "::")
 ReadStatus = Callable[[], Mapping[str, Any]]
 
 
-def is_detected(bound: Optional[str]) -> bool:
+def is_detected(bound: str | None) -> bool:
     """Whether ``own_host`` has to detect the host, because neither the server nor the user states it."""
     return (not bound or bound in _ALL_INTERFACES) and not os.environ.get("MANIFEST_ADDRESS")
 
@@ -38,7 +37,7 @@ def has_address(host: str) -> bool:
     return _host_towards(host, 9, socket.AF_INET6 if ":" in host else socket.AF_INET) == host
 
 
-def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
+def own_host(bound: str | None, members: Sequence[Address]) -> str:
     """``bound`` is the address on which the server listens, if it is known."""
     if bound and bound not in _ALL_INTERFACES:
         return bound
@@ -56,7 +55,7 @@ def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
     )
 
 
-def outward_host(host: str, bound: Optional[str], read_status: ReadStatus) -> str:
+def outward_host(host: str, bound: str | None, read_status: ReadStatus) -> str:
     """Replaces a detected loopback host by this machine's address if the members advertise network addresses.
 
     Callers on other machines are then likely. A development cluster advertises loopback.
@@ -70,7 +69,7 @@ def outward_host(host: str, bound: Optional[str], read_status: ReadStatus) -> st
             raise UnavailableError("service_unavailable", error.message) from error
         # A proxy can refuse this path, and serve all others.
         return host
-    advertised: List[Address] = []
+    advertised: list[Address] = []
     for member in members:
         # The address of a member that is away can be empty.
         with suppress(ValidationError):
@@ -84,7 +83,7 @@ def is_loopback(host: str) -> bool:
     return host == "localhost"
 
 
-def _best_host_towards(members: Sequence[Address], bound: Optional[str]) -> Optional[str]:
+def _best_host_towards(members: Sequence[Address], bound: str | None) -> str | None:
     # Unlike Node.js, asyncio accepts no IPv4 connections on "::".
     families = {"0.0.0.0": [socket.AF_INET], "::": [socket.AF_INET6]}
     for family in families.get(bound or "", [socket.AF_INET, socket.AF_INET6]):
@@ -93,7 +92,7 @@ def _best_host_towards(members: Sequence[Address], bound: Optional[str]) -> Opti
     return None
 
 
-def _agent_host(local: Address) -> Optional[str]:
+def _agent_host(local: Address) -> str | None:
     """Returns the address that the host agent advertises, or ``None`` if another program, such as a member, responds."""
     until = time.monotonic() + _AGENT_RESTART_SECONDS
     while time.monotonic() < until:
@@ -118,7 +117,7 @@ def _checked_host(value: str) -> str:
         raise ValidationError("validation_error", message, field="MANIFEST_ADDRESS") from None
 
 
-def _host_towards(host: str, port: int, family: int) -> Optional[str]:
+def _host_towards(host: str, port: int, family: int) -> str | None:
     """Connecting a UDP socket chooses a route and sends nothing, so this also works while the member is down."""
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as route:

@@ -1,13 +1,11 @@
 """``client.serving_async``: a task registers the instance as soon as its port accepts connections."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os
 import socket
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from typing import AsyncIterator, Callable
 
 from ..errors import ValidationError
 from ..registered import AsyncRegisteredInstance

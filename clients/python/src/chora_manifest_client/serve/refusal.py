@@ -1,8 +1,6 @@
 """Decides which requests are meant for another service or environment."""
 
-from __future__ import annotations
-
-from typing import Iterable, List, Optional, Tuple
+from collections.abc import Iterable
 
 from ..served_as import REFUSAL_HEADER, is_mark
 
@@ -11,7 +9,7 @@ from ..served_as import REFUSAL_HEADER, is_mark
 DISCARD_SECONDS = 30.0
 
 
-def refusal_headers(own_mark: str, requested: Iterable[str]) -> Optional[List[Tuple[str, str]]]:
+def refusal_headers(own_mark: str, requested: Iterable[str]) -> list[tuple[str, str]] | None:
     """Returns the headers of the refusal, or ``None`` if the request is accepted."""
     for mark in (each.strip() for each in requested):
         if mark != own_mark:

@@ -1,14 +1,13 @@
 """``client.serve``: the server runs in the calling thread, and a second thread registers it and later stops it."""
 
-from __future__ import annotations
-
 import logging
 import os
 import queue
 import signal
 import threading
 import time
-from typing import Any, Callable, Dict, Optional, Tuple
+from collections.abc import Callable
+from typing import Any
 
 from .. import fork_safety
 from ..end_reasons import reason_of_exception, reason_of_signal
@@ -38,13 +37,13 @@ class ServerRun:
         self._server = control_of(server, service.mark, self._grace)
         self._stopped = threading.Event()
         # A queue and not an event, because a signal handler may interrupt any line.
-        self._end_reasons: "queue.SimpleQueue[Optional[str]]" = queue.SimpleQueue()
-        self._instance: Optional[RegisteredInstance] = None
-        self._failure: Optional[Exception] = None
+        self._end_reasons: queue.SimpleQueue[str | None] = queue.SimpleQueue()
+        self._instance: RegisteredInstance | None = None
+        self._failure: Exception | None = None
 
     def run(self) -> None:
         """Returns when the instance is deregistered and the server has stopped."""
-        earlier: Dict[int, Any] = {number: each for number in SIGNALS if (each := signal.getsignal(number)) is not None}
+        earlier: dict[int, Any] = {number: each for number in SIGNALS if (each := signal.getsignal(number)) is not None}
         handler = OwnHandler(lambda number, _: self._end(reason_of_signal(number)), earlier)
         is_main = threading.current_thread() is threading.main_thread()
         handled = [number for number, each in earlier.items() if is_main and each is not signal.SIG_IGN]
@@ -66,7 +65,7 @@ class ServerRun:
         if self._failure is not None:
             raise self._failure
 
-    def _end(self, reason: Optional[str]) -> None:
+    def _end(self, reason: str | None) -> None:
         self._end_reasons.put(reason)
         if self._instance is not None:
             self._instance._stop_trying()
@@ -93,7 +92,7 @@ class ServerRun:
                 self._server.arrivals.wait_for_quiet(self._grace.seconds, self._server.catch_up)
             self._server.stop()
 
-    def _wait_for_address(self) -> Optional[Tuple[str, str, int]]:
+    def _wait_for_address(self) -> tuple[str, str, int] | None:
         """Returns the address on which the server listens, its host for others and its port, or ``None`` if the run ends."""
         while self._end_reasons.empty():
             bound = self._server.address()

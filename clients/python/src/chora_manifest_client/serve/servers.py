@@ -1,9 +1,7 @@
 """Recognises the servers that ``serve`` accepts, without importing their packages."""
 
-from __future__ import annotations
-
 import socketserver
-from typing import Protocol, Union
+from typing import Protocol
 
 from ..errors import ValidationError
 from .open_work import Grace
@@ -20,10 +18,10 @@ class UvicornServer(Protocol):
         """Serves until ``should_exit`` is set."""
 
 
-Server = Union[socketserver.TCPServer, UvicornServer]
+Server = socketserver.TCPServer | UvicornServer
 
 
-def control_of(server: Server, mark: str, grace: Grace) -> Union[UvicornControl, SocketServerControl]:
+def control_of(server: Server, mark: str, grace: Grace) -> UvicornControl | SocketServerControl:
     """Raises ``ValidationError`` for anything but a server, such as an application."""
     if isinstance(server, socketserver.TCPServer):
         return SocketServerControl(server, mark, grace)

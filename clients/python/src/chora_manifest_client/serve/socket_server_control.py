@@ -1,16 +1,15 @@
 """Runs and stops a server of ``socketserver``, such as those of ``http.server``, wsgiref and Werkzeug."""
 
-from __future__ import annotations
-
 import selectors
 import socket
 import socketserver
 import ssl
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler
-from typing import Any, Callable, Dict, List
+from typing import Any
 
 from .arrivals import Arrivals
 from .cutting import reset, reset_at_close, shut_down
@@ -32,7 +31,7 @@ class SocketServerControl:
         self._feeds = Feeds(grace)
         self.has_tls = isinstance(server.socket, ssl.SSLSocket)
         self.arrivals = Arrivals()
-        self._connections: Dict[socket.socket, Connection] = {}
+        self._connections: dict[socket.socket, Connection] = {}
         #: A connection is not closed while this lock is held, so its descriptor stays valid.
         self._closing = threading.Lock()
         self._is_port_closed = False
@@ -92,7 +91,7 @@ class SocketServerControl:
             if state.idle_since is None:
                 reset_at_close(request)
 
-    def _cut(self, requests: List[socket.socket]) -> None:
+    def _cut(self, requests: list[socket.socket]) -> None:
         with self._closing:
             for request in requests:
                 state = self._connections.get(request)
@@ -173,7 +172,7 @@ class SocketServerControl:
             return bool(waiting.select(0))
         return False
 
-    def _open(self, *kinds: Work) -> List[socket.socket]:
+    def _open(self, *kinds: Work) -> list[socket.socket]:
         connections = self._connections.copy()
         feeds = self._feeds.find(list(connections.values()))
         return [request for request, state in connections.items() if state.present_work(feeds) in kinds]

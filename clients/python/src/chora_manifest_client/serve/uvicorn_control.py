@@ -1,13 +1,12 @@
 """Runs and stops a ``uvicorn.Server``, without importing its package."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import signal
 import threading
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Callable, List, Optional, Set
+from typing import Any
 
 from ..exit_handlers import PROPAGATION_SECONDS
 from .arrivals import Arrivals
@@ -32,8 +31,8 @@ class UvicornControl:
         self.has_tls = bool(server.config.is_ssl)
         self.arrivals = Arrivals()
         self._handle_exit = server.handle_exit
-        self._guard: Optional[AsgiGuard] = None
-        self._abandoned: List[Exchange] = []
+        self._guard: AsgiGuard | None = None
+        self._abandoned: list[Exchange] = []
         self._is_loop_stopped = False
         self._ended = threading.Event()
 
@@ -87,7 +86,7 @@ class UvicornControl:
         # sse-starlette wraps this method to end its streams, such as those of an MCP server.
         self._handle_exit(signal.SIGTERM, None)
         self._ended.wait(REACTION_SECONDS)
-        cancelled: Set[Exchange] = set()
+        cancelled: set[Exchange] = set()
         while self._wait_for_awaited_work():
             if streams := [each for each in self._open(Work.ENDLESS_STREAM) if each not in cancelled]:
                 cancelled.update(streams)
@@ -131,23 +130,23 @@ class UvicornControl:
             ending = asyncio.ensure_future(lifespan.shutdown())
             lifespan.shutdown = lambda: ending
 
-    def _cancel(self, streams: List[Exchange]) -> None:
+    def _cancel(self, streams: list[Exchange]) -> None:
         """Uvicorn closes a WebSocket in its own protocol, and a refusal is complete without its body."""
         self._reset([each for each in streams if each.scope["type"] == "http" and not each.is_refused])
         for each in streams:
             each.cancel()
 
-    def _reset(self, streams: List[Exchange]) -> None:
+    def _reset(self, streams: list[Exchange]) -> None:
         for transport in self._transports_of(streams):
             reset_at_close(transport.get_extra_info("socket"))
             transport.abort()
 
-    def _transports_of(self, exchanges: List[Exchange]) -> List[Any]:
+    def _transports_of(self, exchanges: list[Exchange]) -> list[Any]:
         scopes = {id(each.scope) for each in exchanges}
         connections = self._server.server_state.connections.copy()
         return [each.transport for each in connections if id(getattr(each, "scope", None)) in scopes]
 
-    def _abandon(self, streams: List[Exchange]) -> None:
+    def _abandon(self, streams: list[Exchange]) -> None:
         """Lets Uvicorn go on to the lifespan function, even if a peer reads nothing or a handler waits for a thread."""
         self._abandoned += streams
         self._reset(streams)
@@ -156,7 +155,7 @@ class UvicornControl:
                 each.cancel()
             self._server.server_state.tasks.discard(each.task)
 
-    def _open(self, *kinds: Work) -> List[Exchange]:
+    def _open(self, *kinds: Work) -> list[Exchange]:
         exchanges = list(self._guard.open.copy()) if self._guard else []
         feeds = self._feeds.find(exchanges)
         return [each for each in exchanges if each.present_work(feeds) in kinds]

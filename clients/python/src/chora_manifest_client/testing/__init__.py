@@ -14,12 +14,11 @@ As a fixture of pytest, in ``conftest.py``:
 For programs in other languages, ``python3 -m chora_manifest_client.testing --port 8500`` starts the same registry.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
+from collections.abc import Iterator, Mapping
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, ContextManager, Iterator, List, Mapping, Optional
+from typing import Any, ContextManager
 
 from .. import ManifestClient
 from .http_calls import Reply
@@ -48,8 +47,8 @@ class TestRegistry:
         port: int = 0,
         *,
         host: str = "127.0.0.1",
-        auth_token: Optional[str] = None,
-        ttl: Optional[Mapping[str, float]] = None,
+        auth_token: str | None = None,
+        ttl: Mapping[str, float] | None = None,
     ) -> None:
         """Starts the registry.
 
@@ -60,7 +59,7 @@ class TestRegistry:
         """
         self._state = State(ttl, _FIRST_REVISION)
         self._api = RestApi(self._state, auth_token)
-        self._clients: List[ManifestClient] = []
+        self._clients: list[ManifestClient] = []
         self._server = _Server((host, port), _handler_of(self._api))
         self.url = self._api.url = f"http://{host}:{self._server.server_address[1]}"
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True)
@@ -101,7 +100,7 @@ class TestRegistry:
         self._server.server_close()
         self._thread.join()
 
-    def __enter__(self) -> "TestRegistry":
+    def __enter__(self) -> TestRegistry:
         return self
 
     def __exit__(self, *_: Any) -> None:

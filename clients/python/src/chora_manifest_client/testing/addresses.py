@@ -1,11 +1,8 @@
 """Addresses that are valid, but that callers probably cannot use. The rules are those of the registry."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket
-from typing import List, Optional
 
 _PASSWORD = re.compile(
     r"://[^/?#@:]*:[^/?#]+@|[?&](password|(access[_-]|auth[_-])?token|api[_-]?key|(client[_-])?secret)=[^&]",
@@ -21,9 +18,9 @@ _NETWORK_ADDRESS = re.compile(
 )
 
 
-def address_problems(address: str, is_endpoint: bool) -> List[str]:
+def address_problems(address: str, is_endpoint: bool) -> list[str]:
     """``is_endpoint``: whether it must be a network address. Other interfaces can be commands."""
-    problems: List[Optional[str]] = []
+    problems: list[str | None] = []
     if _PASSWORD.search(address):
         problems.append(_HIDDEN)
     if is_endpoint or _NETWORK_ADDRESS.fullmatch(address):
@@ -37,7 +34,7 @@ def address_problems(address: str, is_endpoint: bool) -> List[str]:
     return list(dict.fromkeys(problem for problem in problems if problem is not None))
 
 
-def _targets(address: str) -> List[str]:
+def _targets(address: str) -> list[str]:
     """Each ``host`` or ``host:port`` that an address names."""
     if address.lower().startswith("unix:"):
         return []
@@ -50,20 +47,20 @@ def _targets(address: str) -> List[str]:
     return [authority.rpartition("@")[2]]
 
 
-def _port_problem(port: Optional[str]) -> Optional[str]:
+def _port_problem(port: str | None) -> str | None:
     if port is None or (re.fullmatch(r"0*[0-9]{1,5}", port) and 1 <= int(port.lstrip("0") or "0") <= 65_535):
         return None
     what = "Nobody can connect to this port" if port else "The port after the colon is empty"
     return f"{what}. Use the port on which the service listens, from 1 to 65535."
 
 
-def _host_problem(host: str) -> Optional[str]:
+def _host_problem(host: str) -> str | None:
     if re.search(r"[${}<>]|%[a-z_]\w*%", host, re.IGNORECASE):
         return _UNREPLACED
     if host.lower() in ("null", "none", "nil", "nan") or re.search(r"(^|[.-])(undefined|None)([.-]|$)", host):
         return f'The host "{host}" contains what a program prints for a missing value. {_FIX}'
     invalid = f'"{host}" is not a valid host. {_FIX}'
-    name = host[:-1] if host.endswith(".") else host
+    name = host.removesuffix(".")
     try:
         if name.startswith("["):
             is_group = ipaddress.IPv6Address(name[1:-1].partition("%")[0]).is_multicast

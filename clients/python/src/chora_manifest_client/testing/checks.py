@@ -1,7 +1,5 @@
 """The results of checks in a registry for tests, and the times after which its instances expire."""
 
-from __future__ import annotations
-
 import math
 
 from .record_types import Record, time_text

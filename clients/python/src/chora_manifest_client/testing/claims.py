@@ -1,16 +1,13 @@
 """The locks of a registry for tests. The lock of the state protects them."""
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Callable, Dict, List, Optional, Tuple
 
 from .record_types import Record
 
-
 #: The name of a lock and its environment, which is empty if the lock has none.
-LockKey = Tuple[str, str]
+LockKey = tuple[str, str]
 
 _SHOWN_OWNERS = 10
 
@@ -23,7 +20,7 @@ class Claim:
     ttl: float
     renewed_at: float
     #: The token and the time of the grant are set when the claim gets the lock.
-    token: Optional[int] = None
+    token: int | None = None
     since: str = ""
     is_revoked: bool = False
 
@@ -32,18 +29,18 @@ class Claims:
     """A lock is a queue of claims, and the first claim of each queue holds its lock."""
 
     def __init__(
-        self, now: Callable[[], float], on_grant: Callable[[], Tuple[int, str]], on_change: Callable[[], None]
+        self, now: Callable[[], float], on_grant: Callable[[], tuple[int, str]], on_change: Callable[[], None]
     ) -> None:
         """``on_grant`` returns a new fencing token and the time as text."""
-        self.queues: Dict[LockKey, List[Claim]] = {}
+        self.queues: dict[LockKey, list[Claim]] = {}
         self._now = now
         self._on_grant = on_grant
         self._on_change = on_change
 
-    def all(self) -> List[Claim]:
+    def all(self) -> list[Claim]:
         return [claim for queue in self.queues.values() for claim in queue]
 
-    def find(self, name: str, claim_id: str) -> Optional[Claim]:
+    def find(self, name: str, claim_id: str) -> Claim | None:
         return next((claim for claim in self.all() if (claim.lock[0], claim.id) == (name, claim_id)), None)
 
     def add(self, lock: LockKey, claim_id: str, owner: str, ttl: float, may_wait: bool) -> Record:

@@ -1,28 +1,27 @@
 """The dependency graph of a registry for tests."""
 
-from __future__ import annotations
-
-from typing import Any, Dict, Iterable, List, Mapping, Sequence, Set, Tuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 from .record_types import Record
 
 
-def needs_of(records: Iterable[Record]) -> Dict[str, List[str]]:
+def needs_of(records: Iterable[Record]) -> dict[str, list[str]]:
     """Returns the sorted dependencies of each service that has one of the records."""
-    needs: Dict[str, Set[str]] = {}
+    needs: dict[str, set[str]] = {}
     for record in records:
         needs.setdefault(record["name"], set()).update(record["metadata"].get("dependencies", []))
     return {name: sorted(needed) for name, needed in needs.items()}
 
 
-def dependents_of(name: str, needs: Mapping[str, Sequence[str]]) -> List[str]:
+def dependents_of(name: str, needs: Mapping[str, Sequence[str]]) -> list[str]:
     return sorted(other for other, names in needs.items() if name in names and other != name)
 
 
-def levels_of(needs: Mapping[str, Sequence[str]]) -> Tuple[List[List[str]], List[List[str]]]:
+def levels_of(needs: Mapping[str, Sequence[str]]) -> tuple[list[list[str]], list[list[str]]]:
     """The start-up order, and one cycle for each group of services that depend on each other."""
     reach = {name: reachable_from(set(needs[name]), needs) & set(needs) for name in needs}
-    level: Dict[str, int] = {}
+    level: dict[str, int] = {}
     for name in sorted(needs, key=lambda each: len(reach[each])):
         # Services of one cycle reach the same services, so they have the same level.
         below = [level[each] + 1 for each in reach[name] if name not in reach[each] and each in level]
@@ -43,7 +42,7 @@ def reachable_from(begin: Any, following: Mapping[str, Sequence[str]]) -> Any:
     return found
 
 
-def shortest_cycle(name: str, needs: Mapping[str, Sequence[str]]) -> List[str]:
+def shortest_cycle(name: str, needs: Mapping[str, Sequence[str]]) -> list[str]:
     ways = [[name]]
     seen = {name}
     for way in ways:

@@ -1,20 +1,18 @@
 """The rule that refuses a drain which would leave a service too few instances, with the words of a real registry."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable, Mapping, Sequence
 from operator import itemgetter
-from typing import Any, Callable, List, Mapping, Optional, Sequence
+from typing import Any
 
 from .record_types import Record
-
 
 MAX_MIN_UP = 1_000_000_000
 _MAX_IN_DETAILS = 10
 _MAX_IN_SENTENCE = 3
 
 
-def min_up_of(metadata: Mapping[str, Any]) -> Optional[int]:
+def min_up_of(metadata: Mapping[str, Any]) -> int | None:
     """The minimum that metadata declares: a whole number, which may be a string. Any other value guards nothing."""
     declared = metadata.get("min_up")
     if isinstance(declared, str):
@@ -25,8 +23,8 @@ def min_up_of(metadata: Mapping[str, Any]) -> Optional[int]:
 
 
 def shortfall_of(
-    records: Sequence[Record], drained: Record, requested: int, since_of: Callable[[Record, str], Optional[str]]
-) -> Optional[Record]:
+    records: Sequence[Record], drained: Record, requested: int, since_of: Callable[[Record, str], str | None]
+) -> Record | None:
     """The details of the refusal, or ``None`` if the instance may be drained.
 
     Args:
@@ -43,7 +41,7 @@ def shortfall_of(
     counting = [each["id"] for each, why in others if why is None]
     if len(counting) >= minimum:
         return None
-    uncounted: List[Record] = []
+    uncounted: list[Record] = []
     for each, why in others:
         if why is not None:
             since = since_of(each, why)
@@ -85,7 +83,7 @@ def _environment_of(record: Record) -> str:
     return str(record["metadata"].get("environment", "production"))
 
 
-def _why_not_counted(record: Record) -> Optional[str]:
+def _why_not_counted(record: Record) -> str | None:
     if record.get("draining"):
         return "draining"
     if record["status"] == "up":

@@ -1,16 +1,13 @@
 """The elections of a registry for tests. The lock of the state protects them."""
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Callable, Dict, Iterable, List, Optional, Tuple
 
 from .record_types import Record
 
-
 #: The name of a service and the environment of an election.
-Group = Tuple[str, str]
+Group = tuple[str, str]
 
 LEADER_FIELDS = ("leader", "leader_token")
 
@@ -23,7 +20,7 @@ class _Vacancy:
     #: It completes the sentence "elected because".
     cause: str
     #: Nobody is elected before this time, unless the former leader confirms that it has stopped.
-    waits_until: Optional[float]
+    waits_until: float | None
     has_resigned: bool
 
 
@@ -32,9 +29,9 @@ class Elections:
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        self._vacancies: Dict[Group, _Vacancy] = {}
+        self._vacancies: dict[Group, _Vacancy] = {}
 
-    def vacate(self, leader: Record, loss: str, last_heartbeat_at: Optional[float]) -> None:
+    def vacate(self, leader: Record, loss: str, last_heartbeat_at: float | None) -> None:
         """Notes that a leader has lost its place. With a time, the leader may still be at work."""
         is_awaited = last_heartbeat_at is not None and "confirms_handover" in leader
         until = (last_heartbeat_at or 0) + leader["ttl"]["unhealthy_after"]
@@ -61,12 +58,12 @@ class Elections:
         ends = [vacancy.waits_until for vacancy in self._vacancies.values() if vacancy.waits_until is not None]
         return min(ends, default=math.inf) - self._now()
 
-    def winners(self, instances: Iterable[Record]) -> List[Tuple[Record, str]]:
+    def winners(self, instances: Iterable[Record]) -> list[tuple[Record, str]]:
         """The candidates that become leaders now, each with the reason for the history."""
         for vacancy in self._vacancies.values():
             if vacancy.waits_until is not None and vacancy.waits_until <= self._now():
                 vacancy.cause, vacancy.waits_until = f"{vacancy.cause} and did not confirm the handover in time", None
-        groups: Dict[Group, List[Record]] = {}
+        groups: dict[Group, list[Record]] = {}
         for record in instances:
             if "leader" in record or ("candidate" in record and record["status"] == "up" and "draining" not in record):
                 groups.setdefault(_group_of(record), []).append(record)
@@ -83,7 +80,7 @@ class Elections:
         return elected
 
 
-def loss_of(kind: str, record: Record, previous: Record) -> Optional[str]:
+def loss_of(kind: str, record: Record, previous: Record) -> str | None:
     """Why a change ends the leadership of ``previous``, or ``None`` if the instance stays the leader."""
     losses = {
         "was deregistered": kind == "deregistered",

@@ -1,16 +1,14 @@
 """The rules of environments in a registry for tests: which of them claim a service, and which may take an id."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
-from typing import Callable, Dict, List, Optional, Set, Tuple, cast
+from collections.abc import Callable
+from typing import cast
 
 from ..environment_names import ENVIRONMENTS, base_of
 from ..reach import placed_of
 from ..records import ServiceRecord
 from .record_types import Record
-
 
 _HOUR_SECONDS = 3_600
 _WEEK_SECONDS = 7 * 24 * _HOUR_SECONDS
@@ -28,21 +26,21 @@ class EnvironmentClaims:
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
         #: For each service, the number of listed instances through which each environment claims it.
-        self._listed: Dict[str, Counter[str]] = {}
+        self._listed: dict[str, Counter[str]] = {}
         #: When each claim of a listed instance began, by service and environment.
-        self._since: Dict[Tuple[str, str], float] = {}
+        self._since: dict[tuple[str, str], float] = {}
         #: For each service, the ends of the claims that outlast their instances.
-        self._kept_until: Dict[str, Dict[str, float]] = {}
+        self._kept_until: dict[str, dict[str, float]] = {}
         #: The services that an environment other than production has ever claimed. Only their claims can change a choice.
-        self.contested: Set[str] = set()
+        self.contested: set[str] = set()
 
-    def on(self, service: str) -> List[str]:
+    def on(self, service: str) -> list[str]:
         """Returns the environments that claim a service: the standard ones first, beginning with production."""
         kept = (environment for environment, until in self._kept_until.get(service, {}).items() if self._now() < until)
         claims = {*kept, *+self._listed.get(service, Counter())}
         return [*(each for each in reversed(ENVIRONMENTS) if each in claims), *sorted(claims.difference(ENVIRONMENTS))]
 
-    def take(self, kind: str, record: Record, previous: Optional[Record], reason: Optional[str]) -> None:
+    def take(self, kind: str, record: Record, previous: Record | None, reason: str | None) -> None:
         service, has_left = record["name"], record["status"] == "down"
         before, after = _claimant_of(previous), None if has_left else _claimant_of(record)
         listed, kept = self._listed.setdefault(service, Counter()), self._kept_until.setdefault(service, {})
@@ -73,20 +71,20 @@ class EnvironmentClaims:
             kept["production"] = max(until, now + (_WEEK_SECONDS if has_run_long else _HOUR_SECONDS))
 
 
-def _claimant_of(record: Optional[Record]) -> Optional[str]:
+def _claimant_of(record: Record | None) -> str | None:
     if record is None:
         return None
     environment, _, claims_production = placed_of(cast(ServiceRecord, record))
     return "production" if claims_production else environment
 
 
-def with_claims(record: Record, claims: List[str]) -> Record:
+def with_claims(record: Record, claims: list[str]) -> Record:
     """A record shows the claims only if another environment than its own has one."""
     own = record["metadata"].get("environment", "production")
     return {**record, "claims": claims} if any(each != own for each in claims) else record
 
 
-def problem_of_taken_id(wanted: Record, listed: Record) -> Optional[str]:
+def problem_of_taken_id(wanted: Record, listed: Record) -> str | None:
     """Returns the refusal if a registration outside production would replace the instance of another environment."""
     own, other = wanted["metadata"].get("environment", "production"), listed["metadata"].get("environment")
     if own in ("production", other) or _is_same_instance(wanted, listed):
@@ -113,7 +111,7 @@ def _is_same_instance(wanted: Record, listed: Record) -> bool:
     return "permanent" in listed and wanted["interfaces"] == listed["interfaces"]
 
 
-def _address_of(record: Record) -> Optional[Tuple[str, Optional[str]]]:
+def _address_of(record: Record) -> tuple[str, str | None] | None:
     """Returns the host and the port of the first interface that has a port or is a URL."""
     matches = (_ADDRESS.match(address) for address in record["interfaces"].values())
     return next(((found[1], found[2]) for found in matches if found and (found[2] or "://" in found[0])), None)

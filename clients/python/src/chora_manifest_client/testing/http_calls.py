@@ -1,18 +1,17 @@
 """Requests and responses of a registry for tests, and their query parameters."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Dict, Iterator, List, Mapping, Optional, Sequence
+from typing import Any
 
 from ..environment_names import environment_problem, is_environment, long_name
 from .json_body import parse_json
 from .rejections import Rejection, invalid
 
-Query = Mapping[str, List[str]]
+Query = Mapping[str, list[str]]
 
 _JSON_TYPE = re.compile(r"application/(?!json-patch)([\w.-]+\+)?json\s*(;.*)?", re.IGNORECASE)
 _MAX_BODY_BYTES = 64 * 1024
@@ -25,8 +24,8 @@ class Reply:
 
     status: int
     body: Any = None
-    headers: Dict[str, str] = field(default_factory=dict)
-    events: Optional[Iterator[str]] = None
+    headers: dict[str, str] = field(default_factory=dict)
+    events: Iterator[str] | None = None
 
     @property
     def text(self) -> str:
@@ -65,7 +64,7 @@ def refuse_unknown(query: Query, known: Sequence[str]) -> None:
             raise invalid(name, f"is not a known parameter here; {hint}", code="invalid_parameter")
 
 
-def one_in(query: Query, name: str) -> Optional[str]:
+def one_in(query: Query, name: str) -> str | None:
     values = query.get(name)
     if values is not None and len(values) > 1:
         raise invalid(name, "may be given only once", code="invalid_parameter")
@@ -89,14 +88,14 @@ def wait_seconds_in(query: Query, default: str) -> float:
     return seconds
 
 
-def environment_in(query: Query, parameter: str = "environment") -> Optional[str]:
-    text: Optional[str] = long_name(one_in(query, parameter))
+def environment_in(query: Query, parameter: str = "environment") -> str | None:
+    text: str | None = long_name(one_in(query, parameter))
     if text is None or is_environment(text) or (parameter, text) == ("include_environment", "*"):
         return text
     raise invalid(parameter, environment_problem(text), text, "invalid_parameter")
 
 
-def choice_in(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:
+def choice_in(query: Query, name: str, allowed: Sequence[str]) -> str | None:
     text = one_in(query, name)
     if text is None or text in allowed:
         return text

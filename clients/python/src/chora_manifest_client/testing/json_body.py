@@ -1,11 +1,9 @@
 """The JSON of a request body, with the limits of the registry."""
 
-from __future__ import annotations
-
 import json
 import math
 import re
-from typing import Any, List, NoReturn
+from typing import Any, NoReturn
 
 from .rejections import Rejection, invalid
 
@@ -31,7 +29,7 @@ def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not JSON")
 
 
-def _check(value: Any, path: List[str]) -> None:
+def _check(value: Any, path: list[str]) -> None:
     if len(path) > _MAX_DEPTH:
         raise _too_deep()
     field = ".".join(path)

@@ -1,10 +1,8 @@
 """The endpoints for locks in a registry for tests."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
-from typing import Callable, Dict, Sequence
+from collections.abc import Callable, Sequence
 
 from .. import clock
 from ..environment_names import environment_problem, is_environment, with_long_names
@@ -25,7 +23,7 @@ class LockApi:
     def __init__(self, state: State) -> None:
         self._state = state
 
-    def operations(self, path: Sequence[str]) -> Dict[str, Callable[[Call], Reply]]:
+    def operations(self, path: Sequence[str]) -> dict[str, Callable[[Call], Reply]]:
         """The operations of a path below ``/v1/locks``, by method."""
         if not path:
             return {"GET": self._list}

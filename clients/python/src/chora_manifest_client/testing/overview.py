@@ -1,9 +1,7 @@
 """What needs attention in a registry for tests, as ``GET /v1/overview`` returns it."""
 
-from __future__ import annotations
-
 import re
-from typing import Dict, List, Mapping, Optional, Sequence
+from collections.abc import Mapping, Sequence
 
 from ..environment_names import base_of
 from .elections import election_of
@@ -16,7 +14,7 @@ _ENDPOINT = re.compile(
 )
 
 
-def problems_of(by_name: Mapping[str, Sequence[Record]], dependents: Mapping[str, Sequence[str]]) -> List[Record]:
+def problems_of(by_name: Mapping[str, Sequence[Record]], dependents: Mapping[str, Sequence[str]]) -> list[Record]:
     """The worst problems come first.
 
     Args:
@@ -46,9 +44,9 @@ def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) ->
     }  # fmt: skip
 
 
-def _unserved_anywhere(records: Sequence[Record]) -> Optional[Record]:
+def _unserved_anywhere(records: Sequence[Record]) -> Record | None:
     """Examines each environment by itself. An instance without an environment counts as production."""
-    groups: Dict[str, List[Record]] = {"production": [], "staging": [], "development": []}
+    groups: dict[str, list[Record]] = {"production": [], "staging": [], "development": []}
     for record in records:
         environment = record["metadata"].get("environment", "production")
         # A preview never needs attention.
@@ -61,7 +59,7 @@ def _unserved_anywhere(records: Sequence[Record]) -> Optional[Record]:
     return {"interfaces": interfaces, "states": states} if found else None
 
 
-def _unserved(records: Sequence[Record]) -> Optional[Record]:
+def _unserved(records: Sequence[Record]) -> Record | None:
     """The interfaces of a real registry that would have no instance to return (``docs/failures-reference.md``)."""
     with_port = [record for record in records if _has_port(record)]
     is_served = {
@@ -95,14 +93,14 @@ def _has_port(record: Record) -> bool:
     return any(kind != "CLI" and _ENDPOINT.match(address) for kind, address in record["interfaces"].items())
 
 
-def failed_regions(records: Sequence[Record]) -> List[Record]:
-    by_region: Dict[str, List[Record]] = {}
+def failed_regions(records: Sequence[Record]) -> list[Record]:
+    by_region: dict[str, list[Record]] = {}
     for record in records:
         if "region" in record["metadata"]:
             by_region.setdefault(record["metadata"]["region"], []).append(record)
     total = sum(map(len, by_region.values()))
     total_left = sum(record["status"] != "unhealthy" for found in by_region.values() for record in found)
-    failed: List[Record] = []
+    failed: list[Record] = []
     for region, found in by_region.items():
         names = [record["name"] for record in found if record["status"] == "unhealthy"]
         left = len(found) - len(names)

@@ -1,11 +1,10 @@
 """The past changes of a registry for tests, as ``GET /v1/history`` returns them."""
 
-from __future__ import annotations
-
 import json
 import math
+from collections.abc import Sequence
 from datetime import datetime
-from typing import Any, Dict, List, Optional, Sequence, Set, Tuple
+from typing import Any
 
 from .record_types import Record, time_text
 from .selection import Event, Filter, concerns, shown
@@ -22,8 +21,8 @@ def history_page(
     state: State,
     conditions: Filter,
     types: Sequence[str],
-    times: Tuple[float, float],
-    before: Optional[int],
+    times: tuple[float, float],
+    before: int | None,
     grouped: bool,
     limit: int,
     cluster_events: bool,
@@ -59,10 +58,10 @@ def _seconds_of(time: str) -> float:
     return datetime.strptime(time, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
 
-def _grouped(events: Sequence[Event], combines: bool, limit: int) -> List[List[Event]]:
+def _grouped(events: Sequence[Event], combines: bool, limit: int) -> list[list[Event]]:
     """Equal changes that are close together, latest first, up to the first change that would begin one group too many."""
-    groups: List[List[Event]] = []
-    by_kind: Dict[str, List[Event]] = {}
+    groups: list[list[Event]] = []
+    by_kind: dict[str, list[Event]] = {}
     for event in events:
         group = by_kind.get(_kind(event)) if combines else None
         if group and group[-1].seconds - event.seconds <= _MAX_GAP_SECONDS:
@@ -114,10 +113,10 @@ def _is_election(event: Event) -> bool:
     return "leader" in event.record and "leader" not in (event.previous or {})
 
 
-def _failures(events: Sequence[Event]) -> Set[int]:
+def _failures(events: Sequence[Event]) -> set[int]:
     """Their revisions. An instance that becomes unhealthy and then expires has failed once."""
-    revisions: Set[int] = set()
-    unhealthy: Set[int] = set()
+    revisions: set[int] = set()
+    unhealthy: set[int] = set()
     for event in events:
         lease = event.record["lease_id"]
         if event.type == "status" and event.record["status"] == "unhealthy":
@@ -128,9 +127,9 @@ def _failures(events: Sequence[Event]) -> Set[int]:
     return revisions
 
 
-def _intervals(events: Sequence[Event], seconds: float) -> Dict[str, Any]:
+def _intervals(events: Sequence[Event], seconds: float) -> dict[str, Any]:
     length = next((each for each in _INTERVAL_SECONDS if each * (_MAX_INTERVALS - 1) >= seconds), 7 * 86_400)
-    intervals: Dict[int, Record] = {}
+    intervals: dict[int, Record] = {}
     failures = _failures(events)
     for event in events:
         begin = int(event.seconds // length) * length

@@ -1,12 +1,10 @@
 """Parses the filters and pages of the reads of a registry for tests."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re
+from collections.abc import Mapping
 from datetime import datetime
-from typing import Mapping, Optional, Tuple
 from urllib.parse import urlencode
 
 from .http_calls import Call, Query, choice_in, environment_in, one_in
@@ -29,7 +27,7 @@ def cursor_of(record: Record) -> str:
     return base64.urlsafe_b64encode(f"{record['name']}/{record['id']}".encode()).decode().rstrip("=")
 
 
-def position_in(cursor: str) -> Tuple[str, str]:
+def position_in(cursor: str) -> tuple[str, str]:
     try:
         text = base64.urlsafe_b64decode(cursor + "=" * (-len(cursor) % 4)).decode()
     except ValueError:
@@ -55,7 +53,7 @@ def is_true_in(query: Query, name: str) -> bool:
     return choice_in(query, name, ("true", "false")) == "true"
 
 
-def filter_in(query: Query, service: Optional[str] = None, is_of_changes: bool = False) -> Filter:
+def filter_in(query: Query, service: str | None = None, is_of_changes: bool = False) -> Filter:
     code = "invalid_parameter"
     version, prefix = one_in(query, "version"), one_in(query, "name")
     tags = query.get("tag", [])

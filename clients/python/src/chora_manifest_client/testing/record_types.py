@@ -1,12 +1,10 @@
 """The form in which a registry for tests stores its instances and their times."""
 
-from __future__ import annotations
-
 import time
-from typing import Any, Dict, Tuple
+from typing import Any
 
-Record = Dict[str, Any]
-Key = Tuple[str, str]
+Record = dict[str, Any]
+Key = tuple[str, str]
 #: What an operator sets, with its default.
 DEFAULT_MAINTENANCE: Record = {"draining": False, "weight": 100}
 

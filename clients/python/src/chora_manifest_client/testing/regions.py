@@ -1,9 +1,6 @@
 """The filter ``datacenter`` in the test registry, which is one region without copies of other regions."""
 
-from __future__ import annotations
-
 import re
-from typing import Optional
 
 from .rejections import Rejection, invalid
 
@@ -11,7 +8,7 @@ from .rejections import Rejection, invalid
 _WITH_LOCAL = (None, "local", "*", "all", "nearest", "dc1")
 
 
-def region_in(asked: Optional[str], is_of_changes: bool) -> Optional[str]:
+def region_in(asked: str | None, is_of_changes: bool) -> str | None:
     """Returns the other region that a watch or the history asks for, or ``None`` if the filter includes the local region.
 
     Raises:

@@ -1,7 +1,5 @@
 """The errors with which a registry for tests refuses a request."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..suggestions import question_for

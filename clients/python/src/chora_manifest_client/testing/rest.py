@@ -1,11 +1,10 @@
 """The REST API of a registry for tests, without a server."""
 
-from __future__ import annotations
-
 import json
 import re
 import uuid
-from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence, Tuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 from urllib.parse import parse_qs, unquote
 
 from .. import clock
@@ -30,7 +29,7 @@ _MAX_BATCH_LENGTH = 5_000
 class RestApi(RestReads):
     """Responds as a member of a real registry does."""
 
-    def __init__(self, state: State, auth_token: Optional[str] = None) -> None:
+    def __init__(self, state: State, auth_token: str | None = None) -> None:
         self.state = state
         #: Where the API is served.
         self.url = ""
@@ -38,7 +37,7 @@ class RestApi(RestReads):
         self._auth_token = auth_token
         self._began = clock.monotonic()
         #: Results of writes with an idempotency key.
-        self._carried_out: Dict[Tuple[Any, ...], Reply] = {}
+        self._carried_out: dict[tuple[Any, ...], Reply] = {}
 
     def respond(self, method: str, target: str, headers: Mapping[str, str], body: bytes = b"") -> Reply:
         """The response to any request. Header names must be in lower case."""
@@ -126,7 +125,7 @@ class RestApi(RestReads):
         is_listed = self.state.find(Filter(services=(name,), instance_id=instance_id))
         return first if is_listed else Reply(first.status, {**first.body, "status": "down"}, first.headers)
 
-    def _operations(self, path: Sequence[str]) -> Dict[str, Callable[[Call], Reply]]:
+    def _operations(self, path: Sequence[str]) -> dict[str, Callable[[Call], Reply]]:
         if path[:1] == ["locks"]:
             return LockApi(self.state).operations(path[1:])
         if path == ["services"]:
@@ -152,7 +151,7 @@ class RestApi(RestReads):
             return {"GET": lambda call: self._instances(call, name, is_list=False)}
         key = {"name": name, "id": rest[0]}
         if len(rest) == 1:
-            reads: Dict[str, Callable[[Call], Reply]] = {
+            reads: dict[str, Callable[[Call], Reply]] = {
                 "instances": lambda call: self._instances(call, name, is_list=True),
                 # A registry for tests does not know its clients.
                 "watchers": lambda call: Reply(200, [], {"Cache-Control": "no-store"}),
@@ -249,7 +248,7 @@ class RestApi(RestReads):
         if len(instances) > _MAX_BATCH_LENGTH:
             message = f"instances has {len(instances)} entries. The limit is {_MAX_BATCH_LENGTH}. Send several batches."
             raise Rejection(413, "payload_too_large", message, field="instances")
-        failed: List[Record] = []
+        failed: list[Record] = []
         for entry in instances:
             target = entry if isinstance(entry, dict) else {}
             try:

@@ -1,14 +1,13 @@
 """The reads and reports of the REST API of a registry for tests."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math
 import re
 import zlib
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple, cast
+from typing import Any, cast
 
 from .. import clock
 from .._version import __version__
@@ -90,7 +89,7 @@ class RestReads:
         self._poll(call, named)
         by_name = self._by_name(named).items()
         needs = self._services()[1]
-        services: List[Record] = [
+        services: list[Record] = [
             {
                 **_summary(name, records, conditions.environment),
                 "dependents": len(dependents_of(name, needs)),
@@ -109,8 +108,8 @@ class RestReads:
             headers["Link"] = next_page_link(call, {"limit": str(limit), "cursor": cursor})
         return self._shown(call, rest[:limit], headers)
 
-    def _by_name(self, conditions: Filter) -> Dict[str, List[Record]]:
-        by_name: Dict[str, List[Record]] = {}
+    def _by_name(self, conditions: Filter) -> dict[str, list[Record]]:
+        by_name: dict[str, list[Record]] = {}
         for record in self.state.find(conditions):
             by_name.setdefault(record["name"], []).append(record)
         return by_name
@@ -123,7 +122,7 @@ class RestReads:
         listed = [self.state.with_claims(record, conditions) for record in sorted(self.state.find(conditions), key=_order)]
         if is_list:
             return self._shown(call, listed)
-        records = cast(List[ServiceRecord], listed)
+        records = cast(list[ServiceRecord], listed)
         caller = unset_caller_for(tuple((key, value) for key, values in call.query.items() for value in values))
         found = list(used_records(records, caller, False))
         if not found:
@@ -149,7 +148,7 @@ class RestReads:
         seconds = wait_seconds_in(call.query, "30s")
         self.state.wait_for_change(conditions, number_in(call.query, "index", 0), seconds)
 
-    def _shown(self, call: Call, content: Any, headers: Optional[Dict[str, str]] = None) -> Reply:
+    def _shown(self, call: Call, content: Any, headers: dict[str, str] | None = None) -> Reply:
         revision = self.state.revision
         matters = sorted((name, value) for name, value in call.query.items() if name not in ("consistency", *POLL_PARAMETERS))
         question = json.dumps([call.path, matters]).encode()
@@ -170,7 +169,7 @@ class RestReads:
             content = [only_fields(each, shown) for each in content] if is_list else only_fields(content, shown)
         return Reply(200, content, headers)
 
-    def _freshness(self, query: Query) -> Dict[str, str]:
+    def _freshness(self, query: Query) -> dict[str, str]:
         headers = {"X-Manifest-Index": str(self.state.revision), "X-Manifest-Leader": "test"}
         if choice_in(query, "consistency", ("linearizable", "stale")) == "stale":
             headers["X-Manifest-Staleness-Ms"] = "0"
@@ -179,7 +178,7 @@ class RestReads:
     def _watch(self, call: Call) -> Reply:
         refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "grouped", "cluster_events", "consistency"))
         conditions = filter_in(call.query, is_of_changes=True)
-        begin: Optional[int] = number_in(call.query, "from", 0) if "from" in call.query else None
+        begin: int | None = number_in(call.query, "from", 0) if "from" in call.query else None
         last = call.headers.get("last-event-id", "")
         if last:
             if not (last.isascii() and last.isdigit()):
@@ -263,7 +262,7 @@ class RestReads:
             raise invalid("q", "must not be empty", code="invalid_parameter")
         limit = number_in(call.query, "limit", 1, 100, 10)
         services, needs = self._services()
-        statuses: Dict[str, Optional[str]] = {name: None for names in needs.values() for name in names}
+        statuses: dict[str, str | None] = {name: None for names in needs.values() for name in names}
         statuses.update({service["name"]: service["status"] for service in services})
         return self._shown(call, search_hits(text, statuses, self.state.find(Filter()))[:limit])
 
@@ -295,7 +294,7 @@ class RestReads:
         refuse_unknown(call.query, ("transitive", "environment", "consistency"))
         is_transitive = is_true_in(call.query, "transitive")
         services, needs = self._services(environment_in(call.query))
-        following: Dict[str, List[str]] = dict(needs)
+        following: dict[str, list[str]] = dict(needs)
         if direction == "dependents":
             following = {}
             for source, targets in needs.items():
@@ -317,24 +316,24 @@ class RestReads:
             body["ready"] = all(each["status"] == "up" for each in related)
         return self._shown(call, body)
 
-    def _found_in(self, environment: Optional[str]) -> Dict[str, List[Record]]:
+    def _found_in(self, environment: str | None) -> dict[str, list[Record]]:
         """Returns the instances of each service that the callers in an environment find, or all instances."""
         by_name = self._by_name(Filter())
         if environment is None:
             return by_name
-        found: Dict[str, List[Record]] = {}
+        found: dict[str, list[Record]] = {}
         for name, records in by_name.items():
-            shown = cast(List[ServiceRecord], [self.state.with_claims(record, Filter()) for record in records])
+            shown = cast(list[ServiceRecord], [self.state.with_claims(record, Filter()) for record in records])
             reached = {record["id"] for record in reached_records(shown, environment)}
             if kept := [each for each in records if each["id"] in reached or _environment_of(each) == environment]:
                 found[name] = kept
         return found
 
-    def _services(self, environment: Optional[str] = None) -> Tuple[List[Record], Dict[str, List[str]]]:
+    def _services(self, environment: str | None = None) -> tuple[list[Record], dict[str, list[str]]]:
         by_name = self._found_in(environment)
         needs = needs_of(itertools.chain.from_iterable(by_name.values()))
         counts = ("name", "status", "instances", "instances_up", "instances_unhealthy")
-        services: List[Dict[str, Any]] = [
+        services: list[dict[str, Any]] = [
             {**only_fields(_summary(name, records), counts), "dependencies": needs[name]} for name, records in by_name.items()
         ]
         return services, needs
@@ -345,7 +344,7 @@ def _environment_of(record: Record) -> str:
     return str(record["metadata"].get("environment", "production"))
 
 
-def _summary(name: str, records: Sequence[Record], environment: Optional[str] = None) -> Record:
+def _summary(name: str, records: Sequence[Record], environment: str | None = None) -> Record:
     """A service of the catalog. The status, the versions and the numbers are those of the environment."""
     counted = list(filter(Filter(environment=environment).matches, records))
     statuses = [record["status"] for record in counted]
@@ -380,17 +379,17 @@ def _has_all(records: Sequence[Record], conditions: Filter) -> bool:
     return has_version and all(any(each.matches(record) for record in records) for each in wanted)
 
 
-def _distinct(lists: Iterable[Iterable[str]]) -> List[str]:
+def _distinct(lists: Iterable[Iterable[str]]) -> list[str]:
     return sorted({value for values in lists for value in values})
 
 
-def _event_text(event: Tuple[str, Optional[int], Record]) -> str:
+def _event_text(event: tuple[str, int | None, Record]) -> str:
     kind, revision, data = event
     head = "" if revision is None else f"id: {revision}\n"
     return f"{head}event: {kind}\ndata: {json.dumps(data, ensure_ascii=False, separators=(',', ':'))}\n\n"
 
 
-def _order(record: Record) -> Tuple[bool, int, str]:
+def _order(record: Record) -> tuple[bool, int, str]:
     """Healthy instances come first, and draining ones last."""
     return "draining" in record, _HEALTH_ORDER[record["status"]], record["id"]
 

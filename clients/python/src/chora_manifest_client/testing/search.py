@@ -1,22 +1,20 @@
 """What contains a text, as ``GET /v1/search`` returns it."""
 
-from __future__ import annotations
-
-from typing import List, Mapping, Optional, Sequence, Tuple
+from collections.abc import Mapping, Sequence
 
 from .record_types import Record
 
 _KINDS = ("service", "tag", "owner", "region", "instance")
 
 
-def search_hits(text: str, services: Mapping[str, Optional[str]], records: Sequence[Record]) -> List[Record]:
+def search_hits(text: str, services: Mapping[str, str | None], records: Sequence[Record]) -> list[Record]:
     """All hits, best first.
 
     Args:
         services: the status of each service, or ``None`` if others depend on it and it is not registered.
     """
     wanted = text.lower()
-    hits: List[Record] = [
+    hits: list[Record] = [
         {"kind": "service", "service": name, "match": name, **({"status": status} if status else {})}
         for name, status in services.items()
     ]
@@ -35,7 +33,7 @@ def search_hits(text: str, services: Mapping[str, Optional[str]], records: Seque
             "kind": "instance", "service": record["name"], "instance": record["id"], "match": match, "status": record["status"],
         })  # fmt: skip
 
-    def rank(hit: Record) -> Tuple[bool, int, bool, str]:
+    def rank(hit: Record) -> tuple[bool, int, bool, str]:
         match = hit["match"].lower()
         return match != wanted, _KINDS.index(hit["kind"]), not match.startswith(wanted), hit["match"]
 

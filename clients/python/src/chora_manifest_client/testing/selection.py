@@ -1,9 +1,8 @@
 """Decides which instances and events a filter of a registry for tests selects."""
 
-from __future__ import annotations
-
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Mapping, NamedTuple, Optional, Tuple, cast
+from typing import Any, NamedTuple, cast
 
 from ..environment_names import base_of, is_further
 from ..filters import text_of
@@ -18,22 +17,22 @@ from .versions import is_within
 class Filter:
     """Conditions that an instance must meet, all of them."""
 
-    status: Optional[str] = None
-    tags: Tuple[str, ...] = ()
-    environment: Optional[str] = None
+    status: str | None = None
+    tags: tuple[str, ...] = ()
+    environment: str | None = None
     #: Reports show all environments. A lookup omits the further ones that it does not name.
-    include_environment: Optional[str] = "*"
-    dependency: Optional[str] = None
-    interface: Optional[str] = None
-    instance_id: Optional[str] = None
-    version: Optional[str] = None
+    include_environment: str | None = "*"
+    dependency: str | None = None
+    interface: str | None = None
+    instance_id: str | None = None
+    version: str | None = None
     metadata: Mapping[str, str] = field(default_factory=dict)
     name: str = ""
-    services: Optional[Tuple[str, ...]] = None
-    leader: Optional[bool] = None
-    source: Optional[str] = None
+    services: tuple[str, ...] | None = None
+    leader: bool | None = None
+    source: str | None = None
     #: The name of another region, of which the test registry has no instances.
-    datacenter: Optional[str] = None
+    datacenter: str | None = None
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
@@ -56,7 +55,7 @@ class Filter:
             and all(key in metadata and _is_equal(metadata[key], text) for key, text in self.metadata.items())
         )
 
-    def shows(self, environment: Optional[str]) -> bool:
+    def shows(self, environment: str | None) -> bool:
         if self.include_environment == "*" or self.instance_id or self.source or not is_further(environment):
             return True
         return environment in (self.environment, self.include_environment, base_of(self.include_environment))
@@ -70,17 +69,17 @@ class Event(NamedTuple):
     revision: int
     type: str
     record: Record
-    previous: Optional[Record]
+    previous: Record | None
     #: When it happened, in seconds since the Unix epoch.
     seconds: float
-    reason: Optional[str] = None
+    reason: str | None = None
 
 
 def concerns(event: Event, conditions: Filter) -> bool:
     return conditions.matches(event.record) or (event.previous is not None and conditions.matches(event.previous))
 
 
-def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
+def shown(event: Event, conditions: Filter) -> tuple[str, int, Record]:
     record, previous = dict(event.record), event.previous
     if previous is not None:
         basic = ("status", "lease_id", "version", "interfaces", "metadata", "ttl")

@@ -1,12 +1,11 @@
 """The instances of a registry for tests, and their history."""
 
-from __future__ import annotations
-
 import math
 import secrets
 import threading
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Dict, Iterator, List, Mapping, Optional, Tuple
+from typing import Any
 
 from .. import clock
 from ..environment_names import base_of, is_further
@@ -50,23 +49,23 @@ def _check_move(previous: Record, record: Record) -> None:
 class State:
     """Thread safe. ``changed`` is its lock, and wakes those who wait for an event."""
 
-    def __init__(self, ttl: Optional[Mapping[str, float]] = None, revision: int = 0) -> None:
-        self.ttl: Dict[str, float] = {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60, **(ttl or {})}
+    def __init__(self, ttl: Mapping[str, float] | None = None, revision: int = 0) -> None:
+        self.ttl: dict[str, float] = {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60, **(ttl or {})}
         self.changed = threading.Condition(threading.RLock())
         self.identity = secrets.token_hex(16)
         self.revision = revision
-        self.instances: Dict[Key, Record] = {}
-        self.history: List[Event] = []
+        self.instances: dict[Key, Record] = {}
+        self.history: list[Event] = []
         self.journal = Journal()
         #: Time of the last change of each service.
-        self.changed_at: Dict[str, str] = {}
+        self.changed_at: dict[str, str] = {}
         #: Only of the instances that need heartbeats.
-        self._beats: Dict[Key, float] = {}
+        self._beats: dict[Key, float] = {}
         #: When each draining instance was drained.
-        self._drained_at: Dict[Key, float] = {}
+        self._drained_at: dict[Key, float] = {}
         #: The last records of expired instances, whose processes get their drains and weights back.
-        self._expired: Dict[Key, Record] = {}
-        self._tombstones: Dict[Key, Tuple[str, str]] = {}
+        self._expired: dict[Key, Record] = {}
+        self._tombstones: dict[Key, tuple[str, str]] = {}
         self.founding_revision = revision
         #: ``history`` has all changes after this revision.
         self.first_revision = revision
@@ -159,7 +158,7 @@ class State:
             self._change("updated", without_leadership(record), "resigned")
             return True
 
-    def register(self, body: Any) -> Tuple[Record, bool]:
+    def register(self, body: Any) -> tuple[Record, bool]:
         """Returns the record, and whether the instance is new."""
         fields = valid_registration(body, self.ttl)
         with self._writing():
@@ -274,7 +273,7 @@ class State:
                 record = self._change("updated", {**others, **shown}, reason)
             return {"name": key[0], "id": key[1], **after, "revision": record["revision"]}
 
-    def _admit_drain(self, record: Record, min_up: int, force: bool, reason: Optional[str]) -> Optional[str]:
+    def _admit_drain(self, record: Record, min_up: int, force: bool, reason: str | None) -> str | None:
         """Refuses a drain that would leave too few instances. Returns the reason for the history."""
         records = [each for each in self.instances.values() if each["name"] == record["name"]]
         shortfall = shortfall_of(records, record, min_up, self._not_counted_since)
@@ -283,7 +282,7 @@ class State:
         self._drained_at[record["name"], record["id"]] = self.now()
         return f"forced below min_up {shortfall['min_up']}{f': {reason}' if reason else ''}" if shortfall else reason
 
-    def _not_counted_since(self, record: Record, why: str) -> Optional[str]:
+    def _not_counted_since(self, record: Record, why: str) -> str | None:
         key = (record["name"], record["id"])
         if why == "draining":
             return time_text(self._drained_at[key])
@@ -364,7 +363,7 @@ class State:
             self.generation += 1
             self.changed.notify_all()
 
-    def _remove(self, key: Key, cause: str, reason: Optional[str] = None) -> None:
+    def _remove(self, key: Key, cause: str, reason: str | None = None) -> None:
         record = self.instances[key]
         self._tombstones[key] = (time_text(self.now()), cause)
         if cause == "expired":
@@ -374,7 +373,7 @@ class State:
         self._drained_at.pop(key, None)
         del self.instances[key]
 
-    def _change(self, kind: str, record: Record, reason: Optional[str] = None) -> Record:
+    def _change(self, kind: str, record: Record, reason: str | None = None) -> Record:
         key = (record["name"], record["id"])
         previous = self.instances.get(key)
         if previous is not None and "leader" in previous and (loss := loss_of(kind, record, previous)):
@@ -397,13 +396,13 @@ class State:
         self.changed.notify_all()
         return changed
 
-    def find(self, conditions: Filter) -> List[Record]:
+    def find(self, conditions: Filter) -> list[Record]:
         """Matching instances by name and id."""
         with self.changed:
             self.expire()
             return [record for _, record in sorted(self.instances.items()) if conditions.matches(record)]
 
-    def claims_on(self, service: str, conditions: Filter) -> List[str]:
+    def claims_on(self, service: str, conditions: Filter) -> list[str]:
         """Returns the claims on a service, except those of the further environments that the lookup omits."""
         return list(filter(conditions.shows, self.environments.on(service)))
 
@@ -425,7 +424,7 @@ class State:
                     return
                 self.changed.wait(min(left_seconds, self.expire()))
 
-    def events_after(self, revision: int) -> List[Event]:
+    def events_after(self, revision: int) -> list[Event]:
         return self.history[max(0, revision - self.first_revision) :]
 
 

@@ -1,11 +1,10 @@
 """Validates the requests to a registry for tests."""
 
-from __future__ import annotations
-
 import json
 import re
 import secrets
-from typing import Any, List, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from ..arguments import MAX_REASON_LENGTH
@@ -64,7 +63,7 @@ RECORD_FIELDS = (
 )  # fmt: skip
 
 
-def valid_reason(value: Any) -> Optional[str]:
+def valid_reason(value: Any) -> str | None:
     if value is None or (isinstance(value, str) and len(value) <= MAX_REASON_LENGTH):
         return value
     raise invalid("reason", f"must be a text of at most {MAX_REASON_LENGTH} characters")
@@ -200,11 +199,11 @@ def _valid_metadata(value: Any) -> Record:
     return metadata
 
 
-def _valid_checks(value: Any, ttl: Record) -> List[Record]:
+def _valid_checks(value: Any, ttl: Record) -> list[Record]:
     """With their ids and times. Targets and options stay as they are: nothing uses them."""
     if not isinstance(value, list) or len(value) > _MAX_CHECKS:
         raise invalid("checks", f'must be an array of at most {_MAX_CHECKS} checks, such as [{{"type": "tcp"}}]')
-    checks: List[Record] = []
+    checks: list[Record] = []
     for number, body in enumerate(value):
         path = f"checks.{number}"
         if not isinstance(body, dict):

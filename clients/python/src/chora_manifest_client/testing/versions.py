@@ -1,9 +1,6 @@
 """Semantic versions and their ranges, as the registry compares them (semver.org, and the ranges of npm)."""
 
-from __future__ import annotations
-
 import re
-from typing import List, Optional, Tuple
 
 _NUMBER = r"(?:0|[1-9]\d*)"
 _VERSION = re.compile(
@@ -19,13 +16,13 @@ _COMPARATOR = re.compile(
 )
 
 #: Sorts by precedence: major, minor, patch, and the pre-release, of which none comes last.
-_Key = Tuple[int, int, int, Tuple[Tuple[int, int, str], ...]]
+_Key = tuple[int, int, int, tuple[tuple[int, int, str], ...]]
 _RELEASE = ((2, 0, ""),)
 #: Before the first pre-release.
 _LOWEST = ((0, 0, ""),)
 
-_Bound = Tuple[str, _Key]
-_Alternative = Tuple[List[_Bound], List[Tuple[int, int, int]]]
+_Bound = tuple[str, _Key]
+_Alternative = tuple[list[_Bound], list[tuple[int, int, int]]]
 
 
 def is_version(text: str) -> bool:
@@ -71,24 +68,24 @@ def _meets(key: _Key, bound: _Bound) -> bool:
     return {">=": key >= other, ">": key > other, "<": key < other, "<=": key <= other}[operator]
 
 
-def _pre_release(text: Optional[str]) -> Tuple[Tuple[int, int, str], ...]:
+def _pre_release(text: str | None) -> tuple[tuple[int, int, str], ...]:
     if text is None:
         return _RELEASE
     return tuple((0, int(part), "") if part.isdigit() else (1, 0, part) for part in text.split("."))
 
 
-def _alternatives(text: str) -> Optional[List[_Alternative]]:
+def _alternatives(text: str) -> list[_Alternative] | None:
     found = [_alternative(part.strip()) for part in text.split("||")]
     alternatives = [each for each in found if each is not None]
     return alternatives if len(alternatives) == len(found) else None
 
 
-def _alternative(text: str) -> Optional[_Alternative]:
+def _alternative(text: str) -> _Alternative | None:
     hyphen = re.fullmatch(r"(\S+)\s+-\s+(\S+)", text)
     if hyphen:
         text = f">={hyphen[1]} <={hyphen[2]}"
-    bounds: List[_Bound] = []
-    named: List[Tuple[int, int, int]] = []
+    bounds: list[_Bound] = []
+    named: list[tuple[int, int, int]] = []
     position = 0
     while position < len(text):
         found = _COMPARATOR.match(text, position)
@@ -101,7 +98,7 @@ def _alternative(text: str) -> Optional[_Alternative]:
     return bounds, named
 
 
-def _bounds(found: "re.Match[str]", named: List[Tuple[int, int, int]]) -> List[_Bound]:
+def _bounds(found: re.Match[str], named: list[tuple[int, int, int]]) -> list[_Bound]:
     operator = found[1] or "="
     parts = [None if part is None or part in "xX*" else int(part) for part in found.group(2, 3, 4)]
     major, minor, patch = parts

@@ -1,10 +1,9 @@
 """Likely mistakes in a valid registration. A registry for tests runs on the same machine, where ``localhost`` is fine."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
-from typing import Any, List, Mapping, Optional
+from collections.abc import Mapping
+from typing import Any
 
 from .addresses import address_problems
 from .drains import min_up_of
@@ -38,9 +37,9 @@ _ENDPOINT = re.compile(
 )
 
 
-def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> List[Record]:
+def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> list[Record]:
     """One record for each likely mistake."""
-    warnings: List[Record] = []
+    warnings: list[Record] = []
     for kind, address in interfaces.items():
         usual = next((each for each in _INTERFACE_TYPES if each.lower() == kind.lower()), kind)
         if usual != kind:
@@ -83,7 +82,7 @@ def _is_omitted_by_xds(address: str) -> bool:
     return False
 
 
-def _key_meant(key: str) -> Optional[str]:
+def _key_meant(key: str) -> str | None:
     if key in (*_METADATA_KEYS, *_OTHER_KEYS):
         return None
     lowered = key.lower()

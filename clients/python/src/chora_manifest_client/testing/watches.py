@@ -1,8 +1,6 @@
 """The watches of a registry for tests."""
 
-from __future__ import annotations
-
-from typing import Dict, Iterator, List, Optional, Tuple
+from collections.abc import Iterator
 
 from .. import clock
 from .record_types import Record
@@ -10,11 +8,11 @@ from .selection import Filter, concerns, shown
 from .state import PROGRESS_SECONDS, State
 
 #: The type, the id and the data of an event.
-Sent = Tuple[str, Optional[int], Record]
+Sent = tuple[str, int | None, Record]
 
 
 def watch(
-    state: State, conditions: Filter, begin: Optional[int], initial: bool, cluster_events: bool, is_view: bool
+    state: State, conditions: Filter, begin: int | None, initial: bool, cluster_events: bool, is_view: bool
 ) -> Iterator[Sent]:
     """The events of one stream, until the state ends its streams. A view gets the state again if it has missed a claim."""
     with state.changed:
@@ -22,7 +20,7 @@ def watch(
         state.expire()
         position = state.revision if begin is None else begin or state.founding_revision
         is_known = state.first_revision <= position <= state.revision
-        pending: List[Sent] = []
+        pending: list[Sent] = []
         if not is_known:
             is_own = state.founding_revision <= position <= state.revision
             new_cluster = {} if is_own else {"new_cluster": True}
@@ -35,7 +33,7 @@ def watch(
         known = {name: claims for name, claims in _claims(state, conditions).items() if name not in changed}
         # Each event of the registry itself ends all streams, so a watch can get one only when it begins.
         journal = state.journal.events if cluster_events and begin is not None and is_known else []
-        own: List[Sent] = [("cluster", event["revision"], event) for event in journal if event["revision"] >= position]
+        own: list[Sent] = [("cluster", event["revision"], event) for event in journal if event["revision"] >= position]
     has_begun = bool(pending)
     while True:
         yield from pending
@@ -64,10 +62,10 @@ def watch(
                 return
 
 
-def _whole_state(state: State, conditions: Filter) -> List[Sent]:
-    current: List[Sent] = [("current", None, state.with_claims(record, conditions)) for record in state.find(conditions)]
+def _whole_state(state: State, conditions: Filter) -> list[Sent]:
+    current: list[Sent] = [("current", None, state.with_claims(record, conditions)) for record in state.find(conditions)]
     return [*current, ("synced", state.revision, {"revision": state.revision})]
 
 
-def _claims(state: State, conditions: Filter) -> Dict[str, List[str]]:
+def _claims(state: State, conditions: Filter) -> dict[str, list[str]]:
     return {name: state.claims_on(name, conditions) for name in state.environments.contested}
