@@ -113,10 +113,7 @@ export class ClientLocks {
   }
 
   #begin(): () => void {
-    let resolve = () => {};
-    const open = new Promise<void>((resolveOpen) => {
-      resolve = resolveOpen;
-    });
+    const { promise: open, resolve } = Promise.withResolvers<void>();
     this.#open.add(open);
     return () => {
       this.#open.delete(open);
