@@ -20,14 +20,12 @@ export const commitOfLevel = {
   13: '00dac9763577af139f512e751e48d5fb4979272e',
   14: 'e76efc8a948e7273335cb427bb30857860bacaae',
   15: '55e6d2f05ecb017fed78065e13aa12d7686779af',
+  16: 'c3c60e069856a2424cda4546df0136935e3dc506',
 } as const;
 
-/** This is the release 0.7.0, the last one whose members cannot be in one cluster with those of this build. */
-export const commitOfLevelFourteen = commitOfLevel[14];
-
 /** The comparisons and the rolling upgrades use only this release. The earlier ones only write data that this build must open. */
-export const latestReleasedVersion = '0.8.0';
-export const latestReleasedLevel = 15;
+export const latestReleasedVersion = '0.9.0';
+export const latestReleasedLevel = 16;
 export const latestRelease = commitOfLevel[latestReleasedLevel];
 
 /** A feature level can change until its release, so its data is needed only when the project has that release's version. */

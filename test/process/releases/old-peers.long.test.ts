@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../../scripts/bundle.ts';
 import { timeLimit } from '../../background/time-limit.ts';
 import { Cluster } from '../../harness/cluster.ts';
-import { buildRelease, commitOfLevelFourteen } from '../../harness/released-programs.ts';
+import { buildRelease, commitOfLevel } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 
@@ -13,7 +13,7 @@ const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_6
 test('one new member in a running cluster of 0.7.0 changes nothing there, and says why it does not join', {
   timeout: timeLimit(300_000),
 }, async () => {
-  const released = await buildRelease(commitOfLevelFourteen, bundle);
+  const released = await buildRelease(commitOfLevel[15], bundle);
   const cluster = await Cluster.start({ manual: true });
   onTestFinished(() => cluster.stop());
   for (const member of cluster.members.keys()) cluster.startMember(member, {}, released);
