@@ -76,9 +76,10 @@ test('a TypeScript program of the latest release compiles', async () => {
     signals,
     readFileSync(signals, 'utf8').replace('listener: NodeJS.SignalsListener', 'listener: unknown'),
   );
+  const { lib } = JSON.parse(readFileSync(join(projectDirectory, 'tsconfig.json'), 'utf8')).compilerOptions;
   const settings = {
     extends: './tsconfig.json',
-    compilerOptions: { rewriteRelativeImportExtensions: false },
+    compilerOptions: { lib, rewriteRelativeImportExtensions: false },
     include: ['program.ts'],
   };
   writeFileSync(join(released, 'program.json'), JSON.stringify(settings));
