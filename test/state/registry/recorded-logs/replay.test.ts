@@ -64,26 +64,40 @@ function listReadCapabilities(): Capability[] {
   return (Object.keys(levelFor) as Capability[]).filter(isRead);
 }
 
-/** Runs `replay` as if all earlier feature levels had the capability. */
-function withForced<Result>(name: Capability, replay: () => Result): Result {
-  const earlier = levelsBelow(levelFor[name]).map(capabilitiesAt);
-  for (const has of earlier) Object.assign(has, { [name]: true });
+/** Returns whether any of the logs fails its replay if the capability is inverted at these feature levels. */
+function isInversionNoticed(name: Capability, levels: readonly number[], logs: readonly Recording[]): boolean {
+  const invert = (): void => {
+    for (const has of levels.map(capabilitiesAt)) Object.assign(has, { [name]: !has[name] });
+  };
+  invert();
   try {
-    return replay();
+    return logs.some(findDifference);
   } finally {
-    for (const has of earlier) Object.assign(has, { [name]: false });
+    invert();
   }
 }
 
+const advice = 'Add a scenario that reaches the rule to recorder/scenarios.ts, and record it.';
+
 const readCapabilities = listReadCapabilities();
 
-test.each(readCapabilities.filter((name) => !beyondReplay[name]))(
-  'forcing on the capability %s changes the replay of an older log',
+const replayable = readCapabilities.filter((name) => !beyondReplay[name]);
+
+/** The latest levels have the most kinds of commands, and short logs are quick, so this order usually ends a search early. */
+const searched = [...recordings.values()].sort(
+  (one, other) => other.level - one.level || one.steps.length - other.steps.length,
+);
+
+test.each(replayable)('forcing on the capability %s changes the replay of an older log', (name) => {
+  const older = searched.filter(({ level }) => level < levelFor[name]);
+  expect(isInversionNoticed(name, levelsBelow(levelFor[name]), older), advice).toBe(true);
+});
+
+test.each(replayable.filter((name) => levelFor[name] === latestReleasedLevel))(
+  'forcing off the capability %s changes the replay of a log of the latest release',
   (name) => {
-    // The latest levels have the most kinds of commands, so their logs usually end the search.
-    const older = [...recordings.values()].filter(({ level }) => level < levelFor[name]);
-    const isNoticed = withForced(name, () => older.sort((one, other) => other.level - one.level).some(findDifference));
-    expect(isNoticed, 'Add a scenario that reaches the rule to recorder/scenarios.ts, and record it.').toBe(true);
+    const latest = searched.filter(({ level }) => level === latestReleasedLevel);
+    expect(isInversionNoticed(name, [latestReleasedLevel], latest), advice).toBe(true);
   },
 );
 

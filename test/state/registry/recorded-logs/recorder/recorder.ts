@@ -33,10 +33,10 @@ export class Recorder implements Machines {
     return JSON.parse(this.#record({ type: 'entry', bytes })).result;
   }
 
-  /** Applies a command one second after the previous one. */
-  send(command: Command): CommandResult {
+  /** Applies a command some time after the previous one. */
+  send(command: Command, afterMs = 1_000): CommandResult {
     const { appliedIndex, position } = this.state;
-    const stamp = { wallMs: (position.wallMs || 1_700_000_000_000) + 1_000, leaseMs: position.leaseMs + 1_000 };
+    const stamp = { wallMs: (position.wallMs || 1_700_000_000_000) + afterMs, leaseMs: position.leaseMs + afterMs };
     return this.apply(command.type === 'open-term' ? '' : `request-${appliedIndex}`, command, stamp);
   }
 

@@ -11,6 +11,7 @@ import { HostRegistrations, hosts } from '../../../../process/releases/same-resu
 import { leaveLargeRemains } from '../../../../process/releases/same-results/large-remains.ts';
 import { RandomCluster, smallLimits } from '../../../../process/releases/same-results/random-cluster.ts';
 import { RestartLog } from '../../restart-log.ts';
+import { playIncidents } from './incidents.ts';
 import { playProcesses } from './processes.ts';
 import type { Recorder } from './recorder.ts';
 import { playSessions } from './sessions.ts';
@@ -115,13 +116,29 @@ function playRepeatedHolder(recorder: Recorder): void {
   start('first', leaseId);
 }
 
+/** The incidents happen again after the upgrade, and meet what they have left behind at the earlier level. */
+function playIncidentsTo16(recorder: Recorder): void {
+  playIncidents(recorder);
+  recorder.send({ type: 'raise-level', featureLevel: 16 });
+  recorder.compareSnapshots();
+  playIncidents(recorder);
+}
+
 export const scenarios: Readonly<Record<string, Scenario>> = {
-  ...Object.fromEntries([4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15].map((level) => [`level-${level}`, random(level)])),
+  ...Object.fromEntries(
+    [4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16].map((level) => [`level-${level}`, random(level)]),
+  ),
   'level-11-large-remains': directed(11, playLargeRemains),
   'level-13-stored-production': directed(13, playStoredProduction, 14),
   'level-14-processes': directed(14, playProcesses),
   'level-15-processes': directed(15, playProcesses),
   'level-15-repeated-holder': directed(15, playRepeatedHolder),
   'level-15-sessions': directed(15, playSessions),
+  'level-15-incidents-to-16': directed(15, playIncidentsTo16, 16),
+  'level-16-incidents': directed(16, playIncidents),
+  'level-16-processes': directed(16, playProcesses),
+  'level-16-repeated-holder': directed(16, playRepeatedHolder),
+  'level-16-sessions': directed(16, playSessions),
   'upgrades-to-15': upgrades(15),
+  'upgrades-to-16': upgrades(16),
 };
