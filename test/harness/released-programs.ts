@@ -1,9 +1,11 @@
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import type { Plugin } from 'vite';
 import { version } from '../../src/shared/base/runtime/version.ts';
+import { npmEnvironment } from './npm-environment.ts';
 import { projectDirectory } from './python.ts';
 import { currentArchive, releasedData } from './released-data.ts';
 
@@ -34,47 +36,102 @@ export const newestArchive =
     ? join(releasedData, `${version}-level-${latestReleasedLevel}.tar.gz`)
     : currentArchive;
 
+/** The releases import these packages, which the project no longer installs. All of them lock the same versions. */
+const formerDependencies = { '@node-rs/crc32': '1.10.8', 'prom-client': '15.1.3' };
+const formerPackages = join(projectDirectory, 'node_modules/.cache/releases');
+
+const keepAddonOutside: Plugin = {
+  name: 'keep-addon-outside',
+  config: () => ({ ssr: { external: ['@node-rs/crc32'] } }),
+};
+
+/** Fills a folder unless it exists. Nobody sees it half full, even after an interruption, or if two test files fill it at once. */
+async function fillOnce(folder: string, fill: (partial: string) => Promise<void>): Promise<string> {
+  if (existsSync(folder)) return folder;
+  const partial = `${folder}.${crypto.randomUUID()}`;
+  mkdirSync(partial, { recursive: true });
+  try {
+    await fill(partial);
+    renameSync(partial, folder);
+  } catch (error) {
+    rmSync(partial, { recursive: true });
+    if (!existsSync(folder)) throw error;
+  }
+  return folder;
+}
+
+function installFormerPackages(): Promise<string> {
+  return fillOnce(formerPackages, async (partial) => {
+    // npm takes the indirect versions and the checksums from the lock file, and drops its other entries.
+    await extract(commitOfLevel[16], partial, ['package-lock.json']);
+    writeFileSync(join(partial, 'package.json'), JSON.stringify({ dependencies: formerDependencies }));
+    const options = ['--prefix', partial, '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'];
+    await run('npm', ['install', ...options], { cwd: partial, env: npmEnvironment() });
+  });
+}
+
 /**
- * Builds a commit once, with the packages that are installed now.
+ * Builds a release once, and keeps the result where it can import its former packages and those of the project.
+ * @param build copies its result from the sources into the target
+ * @param more paths that are needed besides the sources
+ * @returns the folder of the result
+ */
+export async function cachedBuild(
+  kind: string,
+  commit: string,
+  build: (sources: string, target: string) => Promise<void>,
+  more: readonly string[] = [],
+): Promise<string> {
+  return fillOnce(join(await installFormerPackages(), `${kind}-${commit}`), async (partial) => {
+    const { directory, remove } = await checkOutSources(commit, more);
+    await build(directory, partial).finally(remove);
+  });
+}
+
+/**
+ * Bundles the program of a commit once.
  * @param bundle the function of `scripts/bundle.ts`. The caller passes it, because the harness imports no script.
  * @returns the path of the release's program
  */
 export async function buildRelease(
   commit: string,
-  bundle: (directory: string, entry: string) => Promise<unknown>,
+  bundle: (directory: string, entry: string, plugins: Plugin[]) => Promise<unknown>,
 ): Promise<string> {
-  const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);
-  if (!existsSync(cached)) {
-    const { directory, remove } = await checkOutSources(commit);
-    try {
-      await bundle(directory, 'src/cli/main.ts');
-      // An interrupted copy must not pass for a build, and another test file may build the same commit at the same time.
-      const partial = `${cached}.${process.pid}`;
-      for (const name of ['dist', 'proto', 'package.json']) {
-        cpSync(join(directory, name), join(partial, name), { recursive: true });
-      }
-      if (existsSync(cached)) rmSync(partial, { recursive: true });
-      else renameSync(partial, cached);
-    } finally {
-      remove();
+  const built = await cachedBuild('program', commit, async (sources, target) => {
+    await bundle(sources, 'src/cli/main.ts', [keepAddonOutside]);
+    for (const name of ['dist', 'proto', 'package.json']) {
+      cpSync(join(sources, name), join(target, name), { recursive: true });
     }
-  }
-  return join(cached, 'dist/bundle/program.cjs');
+  });
+  return join(built, 'dist/bundle/program.cjs');
 }
 
-/** Puts the sources of a commit into a temporary directory, where they can import the packages that are installed now. */
-export async function checkOutSources(commit: string): Promise<{ readonly directory: string; remove(): void }> {
-  // Below node_modules, the bundler would take the sources for a package.
-  const directory = mkdtempSync(join(tmpdir(), 'manifest-release-'));
-  await checkOut(commit, directory);
-  symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
-  return { directory, remove: () => rmSync(directory, { recursive: true }) };
+/**
+ * Puts the sources of a commit into a temporary directory, where they can import their former packages and those of the project.
+ * @param more paths that are needed besides the sources
+ */
+export async function checkOutSources(
+  commit: string,
+  more: readonly string[] = [],
+): Promise<{ readonly directory: string; remove(): void }> {
+  const former = await installFormerPackages();
+  // Below node_modules, the bundler and the compiler would take the sources for a package.
+  const parent = mkdtempSync(join(tmpdir(), 'manifest-release-'));
+  const directory = join(parent, 'sources');
+  mkdirSync(directory);
+  await checkOut(commit, directory, more);
+  symlinkSync(join(former, 'node_modules'), join(directory, 'node_modules'));
+  symlinkSync(join(projectDirectory, 'node_modules'), join(parent, 'node_modules'));
+  return { directory, remove: () => rmSync(parent, { recursive: true }) };
 }
 
 /** @param more paths that are needed besides the sources */
-export async function checkOut(commit: string, directory: string, more: readonly string[] = []): Promise<void> {
+export function checkOut(commit: string, directory: string, more: readonly string[] = []): Promise<void> {
+  return extract(commit, directory, ['src', 'proto', 'package.json', 'tsconfig.json', ...more]);
+}
+
+async function extract(commit: string, directory: string, paths: readonly string[]): Promise<void> {
   const archive = join(directory, 'sources.tar');
-  const paths = ['src', 'proto', 'package.json', 'tsconfig.json', ...more];
   await run('git', ['archive', '--output', archive, commit, ...paths], { cwd: projectDirectory }).catch((cause) => {
     const advice = 'This test needs a clone with its whole history. In a shallow one, run: git fetch --unshallow';
     throw new Error(`The released commit ${commit} cannot be read. ${advice}`, { cause });
