@@ -10,14 +10,12 @@ export async function freeBytesIn(folder: string): Promise<number> {
   return usableBytes(await statfs(folder));
 }
 
-interface Space extends Pick<StatsFs, 'bavail' | 'bsize' | 'files' | 'ffree'> {
-  /** The unit of `bavail`. Older releases of Node.js report only `bsize`, which is larger on virtiofs. */
-  readonly frsize?: number | undefined;
-}
+type Space = Pick<StatsFs, 'bavail' | 'frsize' | 'files' | 'ffree'>;
 
 /**
  * Returns the free bytes, or 0 if the inodes are almost used up. File systems without an inode limit report 0 `files`.
+ * The unit of `bavail` is `frsize`, and not `bsize`, which is larger on virtiofs.
  */
-export function usableBytes({ bavail, bsize, frsize, files, ffree }: Space): number {
-  return files > 0 && ffree < minFreeInodes ? 0 : bavail * (frsize || bsize);
+export function usableBytes({ bavail, frsize, files, ffree }: Space): number {
+  return files > 0 && ffree < minFreeInodes ? 0 : bavail * frsize;
 }

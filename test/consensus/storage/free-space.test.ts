@@ -22,9 +22,10 @@ test.each([
   [1_000_000, 3, 0],
   [0, 0, 40_960],
 ])('a disk with %i inodes, %i of them free, has %i usable bytes', (files, ffree, bytes) => {
-  expect(usableBytes({ bavail: 10, bsize: 4_096, files, ffree })).toBe(bytes);
+  expect(usableBytes({ bavail: 10, frsize: 4_096, files, ffree })).toBe(bytes);
 });
 
 test('counts free blocks in fragments, which are smaller than the preferred block of virtiofs', () => {
-  expect(usableBytes({ bavail: 10, bsize: 1_048_576, frsize: 4_096, files: 0, ffree: 0 })).toBe(40_960);
+  const virtiofs = { bavail: 10, bsize: 1_048_576, frsize: 4_096, files: 0, ffree: 0 };
+  expect(usableBytes(virtiofs)).toBe(40_960);
 });
