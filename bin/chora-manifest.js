@@ -5,8 +5,9 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 // Older versions fail later, with errors that do not name the reason.
-if (Number.parseInt(process.versions.node, 10) < 26) {
-  console.error(`error: chora-manifest needs Node.js 26 or newer, and this is ${process.versions.node}`);
+const [major, minor] = process.versions.node.split('.').map(Number);
+if (major < 26 || (major === 26 && minor < 15)) {
+  console.error(`error: chora-manifest needs Node.js 26.15 or newer, and this is ${process.versions.node}`);
   process.exit(1);
 }
 

@@ -3,7 +3,7 @@ import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, type Rolldown } from 'vite';
 
 /** Packages with native code. */
-const external = ['@node-rs/crc32', 'level'];
+const external = ['level'];
 
 /** Lets `import.meta.url` name the module's own file, which is at `path` from the bundle. */
 function withOwnUrl(code: string, path: string, urlOfBundle: string): string {
@@ -97,6 +97,7 @@ export async function bundle(root: string, entry: string, plugins: Plugin[] = []
 
 /**
  * Writes a module into the ES module `bundle.js` beside it, with the packages that are not among the `dependencies`.
+ * It also contains `pino`, whose many files are slow to load.
  * It shares the module of the errors with the client, so that `instanceof RegistryError` holds for its errors.
  */
 export async function bundleModule(root: string, entry: string, plugins: Plugin[]): Promise<void> {
@@ -122,7 +123,7 @@ export async function bundleModule(root: string, entry: string, plugins: Plugin[
     root,
     logLevel: 'warn',
     plugins: [ownModules, ...plugins],
-    ssr: { noExternal: true, external: Object.keys(dependencies) },
+    ssr: { noExternal: true, external: Object.keys(dependencies).filter((name) => name !== 'pino') },
     build: {
       ssr: entry,
       target: 'node26',

@@ -84,16 +84,10 @@ function bundledPackages(project: string, place: string, modules: ReadonlySet<st
   ];
 }
 
-/** Lists the locked dependencies of all platforms, so that the result does not depend on the build machine. */
 function installedPackages(project: string): Component[] {
-  type Locked = Omit<Described, 'name'> & { readonly dev?: boolean; readonly os?: readonly string[] };
-  return Object.entries<Locked>(JSON.parse(read(project, 'package-lock.json')).packages)
+  return Object.entries<{ readonly dev?: boolean }>(JSON.parse(read(project, 'package-lock.json')).packages)
     .filter(([path, { dev }]) => path !== '' && !dev)
-    .map(([path, locked]) => {
-      if (!locked.os) return packageIn(join(project, path), path);
-      const notice = 'These are binaries for one platform each. The notice of the package that loads them applies.';
-      return npmComponent({ ...locked, name: path.replace(/.*node_modules\//, '') }, notice, path);
-    });
+    .map(([path]) => packageIn(join(project, path), path));
 }
 
 /** The binary of `classic-level` is linked with these libraries, whose versions are those that its sources declare. */

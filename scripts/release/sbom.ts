@@ -3,7 +3,7 @@
  * number, so two builds of a commit give the same file.
  */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { byPurl, type Component, npmPurl } from './components.ts';
 import { linksOf, owner } from './owner.ts';
@@ -51,11 +51,8 @@ export function sbomOf(
   });
 }
 
-/** Returns the SBOM of a program with its own Node.js and `node_modules`, which lacks the binaries of other platforms. */
+/** Returns the SBOM of a program with its own Node.js. */
 export function sbomWithRuntime(program: string, runtime: Component): string {
   const sbom: { readonly components: readonly Entry[] } = JSON.parse(readFileSync(join(program, sbomFile), 'utf8'));
-  const present = sbom.components.filter(({ evidence }) =>
-    evidence.occurrences.some(({ location }) => existsSync(join(program, location))),
-  );
-  return textOf({ ...sbom, components: [...present, entryOf(runtime)].sort(byPurl) });
+  return textOf({ ...sbom, components: [...sbom.components, entryOf(runtime)].sort(byPurl) });
 }

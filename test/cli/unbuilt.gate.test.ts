@@ -18,12 +18,12 @@ it('explains how to build the project if it is not built', () => {
   }
 });
 
-it.each(['20.20.2', '24.24.0', '25.9.0'])('names the required version on Node.js %s', (version) => {
+it.each(['24.24.0', '26.2.0', '26.14.1'])('names the required version on Node.js %s', (version) => {
   const old = `data:text/javascript,Object.defineProperty(process, 'versions', { value: { node: '${version}' } })`;
   const program = fileURLToPath(new URL('../../bin/chora-manifest.js', import.meta.url));
   const { status, stderr } = spawnSync(process.execPath, ['--import', old, program, 'list'], { encoding: 'utf8' });
   expect(status).toBe(1);
-  expect(stderr).toBe(`error: chora-manifest needs Node.js 26 or newer, and this is ${version}\n`);
+  expect(stderr).toBe(`error: chora-manifest needs Node.js 26.15 or newer, and this is ${version}\n`);
 });
 
 it('keeps the files from which a program runs while npm packs the project', () => {

@@ -109,7 +109,7 @@ describe('the files that npm packs', () => {
   });
 });
 
-test('chora-manifest depends on exactly the packages that it loads from outside its bundles', () => {
+test('chora-manifest depends on exactly pino and the packages that it loads from outside its bundles', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const exported = ['dist/client/grpc/index.js', 'dist/testing/index.js'];
   // The bundle has the code of the second module, but not the package that this code requires at run time.
@@ -119,7 +119,9 @@ test('chora-manifest depends on exactly the packages that it loads from outside 
     .map((path) => `dist/${path}`);
   expect(forked).toContain('dist/shared/probes/probe-main.js');
   const loaded = packagesLoadedBy([...exported, ...started, ...forked, 'examples/grpc-service.js']);
-  expect(loaded.filter((name) => !name.startsWith('chora-manifest'))).toEqual(Object.keys(dependencies));
+  const { pino, ...unbundled } = dependencies;
+  expect(pino).toBeDefined();
+  expect(loaded.filter((name) => !name.startsWith('chora-manifest'))).toEqual(Object.keys(unbundled));
 });
 
 test('the bill of materials and the licence notices have all that is bundled, and no build tool', () => {

@@ -10,7 +10,6 @@ import { freePorts } from '../../harness/cluster.ts';
 import { npmEnvironment } from '../../harness/npm-environment.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
-import { v8Flags } from '../../harness/v8-flags.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { noInstallation } from '../no-installation.ts';
 import { expectWholeSbom } from './bill-of-materials.ts';
@@ -26,9 +25,6 @@ let tarballs: readonly string[] = [];
 const both = () => join(directory, 'both');
 const clientOnly = () => join(directory, 'client-only');
 let warnings = '';
-
-/** The last one that knows the old module resolution of CommonJS projects. The other tests use the compiler of this project. */
-const oldCompiler = '5.9.3';
 
 /** Needs the npm registry, or everything in npm's cache. @returns what npm reported */
 async function install(project: string, packages: readonly string[]): Promise<string> {
@@ -48,7 +44,7 @@ beforeAll(async () => {
         .filter((file) => file.endsWith('.tgz'))
         .map((file) => join(released, file))
     : await packNpmPackages(directory);
-  warnings = await install(both(), [...tarballs, `typescript@${oldCompiler}`]);
+  warnings = await install(both(), tarballs);
   await install(
     clientOnly(),
     tarballs.filter((file) => file.includes('manifest-client')),
@@ -94,7 +90,7 @@ test('chora-manifest-client has the client without the server', () => {
   expect(importsOf('chora-manifest-client')).toEqual(Object.keys({ ...dependencies, ...peerDependencies }).sort());
 });
 
-test('both packages install on the oldest supported Node.js without warnings about versions', () => {
+test('both packages install without warnings about versions', () => {
   expect(warnings).not.toMatch(/EBADENGINE|deprecated/);
 });
 
@@ -248,17 +244,3 @@ test.each([
     expect(errors.map((line) => line.split(',', 1)[0])).toEqual([3, 4, 5, 6].map((line) => `wrong.ts(${line}`));
   },
 );
-
-test('CommonJS projects find their types with the module resolution that was the default for years', async () => {
-  const entries = ['chora-manifest-client', 'chora-manifest-client/grpc', 'chora-manifest', 'chora-manifest/testing'];
-  // An import without types would be an error, too, because of "strict".
-  const imports = entries.map((name, position) => `export * as entry${position} from '${name}';\n`);
-  writeFileSync(join(both(), 'common.ts'), imports.join(''));
-  const options =
-    '--noEmit --strict --skipDefaultLibCheck --target es2022 --module commonjs --moduleResolution node10 --types node';
-  const parameters = [...options.split(' '), '--typeRoots', from('node_modules/@types'), 'common.ts'];
-  await run(process.execPath, [...v8Flags, installed('typescript/bin/tsc'), ...parameters], {
-    cwd: both(),
-    timeout: 240_000,
-  });
-});

@@ -1,4 +1,4 @@
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import type { MemberMetrics } from '../../../member/context/member-metrics.ts';
 import { type GuardedPart, guardedParts } from '../../../shared/base/report-guard.ts';
 import { processScheduler } from '../../../shared/base/runtime/scheduler.ts';
@@ -31,7 +31,7 @@ export interface MetricDescription {
 const healthTimeoutMs = 2_000;
 
 /**
- * All metrics that `GET /v1/metrics` returns. They are kept in their own prom-client registry, not in the global one.
+ * All metrics that `GET /v1/metrics` returns. They are kept in their own Prometheus registry, not in the global one.
  */
 export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #registry = registryOfProcess();
@@ -115,7 +115,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   }
 
   /** @param label has the name and all values of the counter's only label */
-  #counter(name: string, help: string, label: Readonly<Record<string, readonly string[]>> = {}): Counter {
+  #counter(name: string, help: string, label: Readonly<Record<string, readonly string[]>> = {}): Counter<string> {
     const counter = new Counter({ name, help, labelNames: Object.keys(label), registers: [this.#registry] });
     // The counters start at 0, because Prometheus does not see the first increase of a counter that was missing.
     for (const value of Object.values(label).flat()) counter.labels(value).inc(0);
@@ -142,7 +142,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
 
   /** Adds a gauge for the number of instances with each status. */
   watchServices(cluster: Pick<ClusterService, 'health'>): void {
-    const gauge: Gauge = new Gauge({
+    const gauge: Gauge<'status'> = new Gauge({
       name: 'manifest_services_total',
       help: 'Listed instances by status',
       labelNames: ['status'],
@@ -194,7 +194,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   }
 
   /**
-   * Lists the metrics for the table of docs/metrics.md. The cast is needed because prom-client's types omit
+   * Lists the metrics for the table of docs/metrics.md. The cast is needed because the library's types omit
    * `labelNames`.
    */
   describe(): readonly MetricDescription[] {

@@ -1,4 +1,4 @@
-import { Counter, type Histogram, type Registry } from 'prom-client';
+import { Counter, type Histogram, type Registry } from '@prometheus-io/client';
 import type { Protocol } from './api-metrics.ts';
 
 /** The upper bounds of the histogram buckets for short durations. */
@@ -18,7 +18,7 @@ interface Series {
 }
 
 /**
- * Counts requests in plain numbers, and passes them to prom-client only at a scrape. Updating prom-client's labelled
+ * Counts requests in plain numbers, and passes them to the library only at a scrape. Updating the library's labelled
  * metrics for each request would take a tenth of the time of a lookup.
  */
 export class RequestCounts {

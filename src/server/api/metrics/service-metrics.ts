@@ -1,5 +1,5 @@
 /**
- * Writes the text of `GET /v1/metrics/services`. It does not use prom-client, which renders all series without a pause,
+ * Writes the text of `GET /v1/metrics/services`. It does not use the library, which renders all series without a pause,
  * and would delay heartbeats in a cluster with thousands of services.
  */
 

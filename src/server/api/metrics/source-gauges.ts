@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 
 type Gauges = readonly (readonly [name: string, help: string, valueIn: (source: SourceRecord) => number])[];
@@ -34,7 +34,7 @@ export function addSourceGauges(registry: Registry, read: () => readonly SourceR
 
 function addGauges(registry: Registry, gauges: Gauges, label: string, read: () => readonly SourceRecord[]): void {
   for (const [name, help, valueIn] of gauges) {
-    const gauge: Gauge = new Gauge({
+    const gauge: Gauge<string> = new Gauge({
       name: `manifest_${name}`,
       help,
       labelNames: [label],

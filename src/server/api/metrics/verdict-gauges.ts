@@ -1,4 +1,4 @@
-import { Gauge, type Registry } from 'prom-client';
+import { Gauge, type Registry } from '@prometheus-io/client';
 import type { Overview } from '../../../shared/model/overview.ts';
 import { verdictsOf } from '../../../shared/model/verdict.ts';
 
@@ -10,7 +10,7 @@ const maxServices = 100;
  * @param read returns `undefined` if the member cannot respond, and the gauges then have no value
  */
 export function addVerdictGauges(registry: Registry, read: () => Promise<Overview | undefined>): void {
-  const each: Gauge = new Gauge({
+  const each: Gauge<'service' | 'environment' | 'state'> = new Gauge({
     name: 'manifest_service_needs_attention',
     help: `1 for each verdict that needs attention, of the ${maxServices} worst services`,
     labelNames: ['service', 'environment', 'state'],
@@ -25,7 +25,7 @@ export function addVerdictGauges(registry: Registry, read: () => Promise<Overvie
       }
     },
   });
-  const failed: Gauge = new Gauge({
+  const failed: Gauge<'service' | 'environment'> = new Gauge({
     name: 'manifest_service_failed_calls',
     help: `Failed attempts in the latest reports of callers that raise an alarm, for the ${maxServices} worst services`,
     labelNames: ['service', 'environment'],

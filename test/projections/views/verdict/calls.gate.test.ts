@@ -1,4 +1,4 @@
-import { Registry } from 'prom-client';
+import { Registry } from '@prometheus-io/client';
 import { beforeEach, expect, test } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../../src/cli/terminal/graph-views.ts';

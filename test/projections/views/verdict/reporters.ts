@@ -1,6 +1,6 @@
 /** Asks each reporter for its words on a service, through the code that it uses for a real registry. */
 
-import { Registry } from 'prom-client';
+import { Registry } from '@prometheus-io/client';
 import { expect } from 'vitest';
 import { renderOverview } from '../../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
