@@ -22,12 +22,16 @@ const silenceMs = 300_000;
 
 const agents: { http?: Agent; https?: Agent } = {};
 
-/** @param ca replaces the usual CAs */
-export function sendWithNode(url: string, request: HttpRequest, ca?: string): Promise<NodeResponse> {
+/**
+ * @param ca replaces the usual CAs
+ * @param ownAgent replaces the agent that all requests share
+ */
+export function sendWithNode(url: string, request: HttpRequest, ca?: string, ownAgent?: Agent): Promise<NodeResponse> {
   const { method, body, signal } = request;
   const scheme = /^https:/i.test(url) ? 'https' : 'http';
   const http = scheme === 'https' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http');
   agents[scheme] ??= new http.Agent({ keepAlive: true, timeout: idleMs });
+  const agent = ownAgent ?? agents[scheme];
   const headers = {
     'user-agent': 'node',
     // Within one machine, compression costs more time than it saves.
@@ -37,7 +41,7 @@ export function sendWithNode(url: string, request: HttpRequest, ca?: string): Pr
     ...request.headers,
   };
   return new Promise((resolve, reject) => {
-    const sent = http.request(url, { method, headers, signal, agent: agents[scheme], ...(ca && trusting(ca)) });
+    const sent = http.request(url, { method, headers, signal, agent, ...(ca && trusting(ca)) });
     sent.once('socket', (socket) => limitConnecting(sent, socket, scheme === 'https' ? 'secureConnect' : 'connect'));
     sent.once('response', (message) => resolve(responseOf(message, signal)));
     sent.on('error', (cause) => reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause })));
@@ -46,7 +50,8 @@ export function sendWithNode(url: string, request: HttpRequest, ca?: string): Pr
 }
 
 function limitConnecting(sent: ClientRequest, socket: Socket, connected: 'connect' | 'secureConnect'): void {
-  if (sent.reusedSocket) return;
+  // A connection through a proxy is complete before the request gets it.
+  if (sent.reusedSocket || !socket.connecting) return;
   const timer = setTimeout(() => sent.destroy(timeoutError('UND_ERR_CONNECT_TIMEOUT')), connectMs).unref();
   for (const event of [connected, 'close']) socket.once(event, () => clearTimeout(timer));
 }

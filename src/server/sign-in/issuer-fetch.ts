@@ -1,9 +1,8 @@
 /** This file sends every request of a member to an issuer of JWTs, directly or through the proxy in `HTTPS_PROXY`. */
 
 import { Readable } from 'node:stream';
-import { sendWithNode } from '../../client/rest/node-client.ts';
-import { parseProxy, proxyFailure, proxyFor } from '../../shared/base/https-proxy.ts';
-import { trusting } from '../../shared/base/trust.ts';
+import { type NodeResponse, sendWithNode } from '../../client/rest/node-client.ts';
+import { proxyFailure, proxyFor, TunnelAgent } from '../../shared/base/https-proxy.ts';
 
 interface IssuerRequest {
   readonly method: string;
@@ -20,8 +19,9 @@ interface IssuerRequest {
 export async function fetchFromIssuer(url: string, request: IssuerRequest, ca: string | undefined): Promise<Response> {
   const address = new URL(url);
   const proxy = proxyFor(address, process.env);
-  if (proxy !== null) return fetchThrough(proxy, url, request, ca);
-  if (ca && address.protocol === 'https:') return fetchTrusting(ca, url, request);
+  if (proxy !== null) return webResponseOf(await sendThrough(proxy, url, request, ca));
+  // The `fetch` of Node.js has no option for a CA.
+  if (ca && address.protocol === 'https:') return webResponseOf(await sendWithNode(url, request, ca));
   return fetch(url, { ...request, redirect: 'manual' });
 }
 
@@ -30,9 +30,7 @@ export function isOutage({ status }: Response): boolean {
   return status >= 500 || status === 408 || status === 429;
 }
 
-/** The `fetch` of Node.js has no option for a CA. */
-async function fetchTrusting(ca: string, url: string, request: IssuerRequest): Promise<Response> {
-  const { status, headers, body } = await sendWithNode(url, request, ca);
+function webResponseOf({ status, headers, body }: NodeResponse): Response {
   const stream = body && (Readable.toWeb(Readable.from(body)) as ReadableStream);
   return new Response(stream, {
     status,
@@ -40,26 +38,12 @@ async function fetchTrusting(ca: string, url: string, request: IssuerRequest): P
   });
 }
 
-/** The proxy only opens a tunnel. The member checks the issuer's certificate itself. */
-async function fetchThrough(
-  proxy: string,
-  url: string,
-  request: IssuerRequest,
-  ca: string | undefined,
-): Promise<Response> {
-  parseProxy(proxy);
-  const undici = await import('undici');
+async function sendThrough(proxy: string, url: string, request: IssuerRequest, ca?: string): Promise<NodeResponse> {
+  const agent = new TunnelAgent(proxy);
   try {
     request.signal.throwIfAborted();
-    // If the proxy closes the connection without a response, `undici` would reconnect without a pause until the timeout.
-    const factory = (origin: string | URL, options: object) => {
-      const client = new undici.Client(origin, options);
-      return client.once('connectionError', (_origin, _targets, error) => void client.destroy(error));
-    };
-    const dispatcher = new undici.ProxyAgent({ uri: proxy, factory, ...(ca && { requestTls: trusting(ca) }) });
-    request.signal.addEventListener('abort', () => void dispatcher.destroy());
-    const { status, headers, body } = await undici.fetch(url, { ...request, dispatcher, redirect: 'manual' });
-    return new Response(body as ReadableStream | null, { status, headers: [...headers] });
+    request.signal.addEventListener('abort', () => agent.destroy());
+    return await sendWithNode(url, request, ca, agent);
   } catch (error) {
     throw proxyFailure(error);
   }

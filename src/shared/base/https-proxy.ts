@@ -1,5 +1,7 @@
-/** This file decides whether a request goes through the proxy in `HTTPS_PROXY`. */
+/** This file decides whether a request goes through the proxy in `HTTPS_PROXY`, and opens the tunnel. */
 
+import { Agent, type RequestOptions } from 'node:https';
+import type { Duplex } from 'node:stream';
 import { isLoopback } from './loopback.ts';
 import { inNetworks, isNetwork } from './networks.ts';
 import { withoutBrackets } from './text/brackets.ts';
@@ -14,7 +16,7 @@ export function proxyFor({ protocol, hostname, port }: URL, environment: NodeJS.
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
 
-/** The matcher of `undici` knows no CIDR ranges, with which Kubernetes clusters exempt their API server. */
+/** The matcher of Node.js knows no CIDR ranges, with which Kubernetes clusters exempt their API server. */
 function covers(entry: string, host: string, port: string): boolean {
   if (entry === '*') return true;
   const [, name = entry, onlyPort = port] = /^([^:]+|\[.*\]):(\d+)$/.exec(entry) ?? [];
@@ -24,9 +26,46 @@ function covers(entry: string, host: string, port: string): boolean {
   return !isNetwork(host) && `.${host}`.endsWith(`.${pattern}`);
 }
 
+const tunnelTimeoutMs = 10_000;
+
+/**
+ * Connects through a proxy. The proxy only opens a tunnel, so the server's certificate is checked as without a proxy.
+ *
+ * Until the TLS handshake in the tunnel has ended, Node.js ignores both the request's abort signal and `destroy`. The
+ * agent's option `timeout` does not cover that handshake, so a silent server would keep the request waiting forever.
+ */
+export class TunnelAgent extends Agent {
+  readonly #opening = new Set<Duplex>();
+
+  constructor(proxy: string) {
+    super({ keepAlive: true, proxyEnv: { HTTPS_PROXY: parseProxy(proxy).href } });
+  }
+
+  override createConnection(options: RequestOptions, done: (error: Error | null, socket: Duplex) => void): Duplex {
+    const tunnel = super.createConnection(options, (cause: NodeJS.ErrnoException | null, socket) => {
+      clearTimeout(timer);
+      this.#opening.delete(tunnel);
+      if (!cause) return done(null, socket);
+      // Node.js leaves the connection open if the proxy refuses the tunnel.
+      tunnel.destroy();
+      // Callers explain an error's code as a fault of the server, so only the errors of its handshake keep their code.
+      done(Object.assign(proxyFailure(cause), { cause }, socket !== tunnel && { code: cause.code }), socket);
+    }) as Duplex;
+    const giveUp = () => tunnel.destroy(new Error(`no connection within ${tunnelTimeoutMs / 1_000} s`));
+    const timer = setTimeout(giveUp, tunnelTimeoutMs);
+    this.#opening.add(tunnel);
+    return tunnel;
+  }
+
+  override destroy(): void {
+    for (const tunnel of this.#opening) tunnel.destroy(new Error('the request was cancelled'));
+    super.destroy();
+  }
+}
+
 /** @throws Error that does not quote the value, which can contain a password */
-export function parseProxy(proxy: string): URL {
-  const url = /^https?:/i.test(proxy) && URL.parse(proxy);
+function parseProxy(proxy: string): URL {
+  const url = /^https?:/i.test(proxy) && !/%(?![\da-f]{2})/i.test(proxy) && URL.parse(proxy);
   if (!url) throw new Error('HTTPS_PROXY is not a URL such as http://proxy.example.com:3128');
   return url;
 }

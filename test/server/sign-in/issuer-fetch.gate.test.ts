@@ -47,8 +47,10 @@ it("checks the CA and the name of the issuer's certificate in the tunnel", async
 it('names the proxy in an error, but not its password', async () => {
   const { issuer } = await setUp('hidden');
   await expect(get(issuer, ca)).rejects.toThrow(/^(?!.*hidden).*HTTPS_PROXY.*407.*NO_PROXY/);
-  vi.stubEnv('HTTPS_PROXY', 'http://user:hidden@');
-  await expect(get(issuer, ca)).rejects.toThrow(/^(?!.*hidden)HTTPS_PROXY is not a URL/);
+  for (const proxy of ['http://user:hidden@', 'http://user:hidden%@127.0.0.1:1']) {
+    vi.stubEnv('HTTPS_PROXY', proxy);
+    await expect(get(issuer, ca)).rejects.toThrow(/^(?!.*hidden)HTTPS_PROXY is not a URL/);
+  }
 });
 
 it('tries only once if the proxy closes the connection', async () => {
@@ -57,7 +59,7 @@ it('tries only once if the proxy closes the connection', async () => {
   const close = vi.fn((_request, socket) => socket.destroy());
   await listen(createServer().on('connect', close), port);
   vi.stubEnv('HTTPS_PROXY', `127.0.0.1:${port}`);
-  await expect(get('https://login.test')).rejects.toThrow('HTTPS_PROXY: other side closed');
+  await expect(get('https://login.test')).rejects.toThrow(/HTTPS_PROXY: .* ended unexpectedly/);
   expect(close).toHaveBeenCalledOnce();
 });
 
