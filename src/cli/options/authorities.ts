@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { rootCertificates } from 'node:tls';
+import { getCACertificates } from 'node:tls';
 import { clientAuthorities } from '../../consensus/transport/tls/client-certificates.ts';
 
 /**
@@ -7,14 +6,5 @@ import { clientAuthorities } from '../../consensus/transport/tls/client-certific
  * have a certificate from another CA.
  */
 export function authoritiesWith(secrets: readonly string[]): string {
-  return [clientAuthorities(secrets), ...rootCertificates, extraCertificates()].join('\n');
-}
-
-function extraCertificates(): string {
-  try {
-    return readFileSync(process.env.NODE_EXTRA_CA_CERTS ?? '', 'utf8');
-  } catch {
-    // The variable is not set, or Node.js has already warned that the file cannot be read.
-    return '';
-  }
+  return [clientAuthorities(secrets), ...getCACertificates('default')].join('\n');
 }
