@@ -1,6 +1,7 @@
 import { BlockList, isIP, SocketAddress } from 'node:net';
-import { memoize } from './memoize.ts';
-import { RecentTexts } from './recent-map.ts';
+
+const mappedAddresses = new BlockList();
+mappedAddresses.addSubnet('::ffff:0:0', 96, 'ipv6');
 
 /** Returns the canonical form of an IP address. An IPv4-mapped IPv6 address becomes the plain IPv4 address. */
 export function plainAddress(address: string): string {
@@ -28,15 +29,18 @@ export function inNetworks(networks: readonly string[]): (address: string) => bo
     if (prefix === undefined) lists[family].addAddress(address, family);
     else lists[family].addSubnet(address, Number(prefix), family);
   }
-  // Results are cached, because one `BlockList` check takes as long as serving a whole DNS query. A proxy's
-  // header can name a long text in place of an address.
-  return memoize(new RecentTexts<boolean>(20_000, ({ length }) => 1 + Math.floor(length / 64)), (given: string) => {
-    const address = plainAddress(given);
-    return isIP(address) !== 0 && lists[familyOf(address)].check(address, familyOf(address));
-  });
+  return (given) => {
+    if (isIP(given) === 0) return false;
+    // `BlockList` misreads a long address that has a zone.
+    const address = given.replace(/%.*/, '');
+    const family = familyOf(address);
+    // A list of IPv4 networks also matches their IPv4-mapped addresses. `plainAddress` would take several times as long.
+    const list = family === 'ipv4' || mappedAddresses.check(address, family) ? lists.ipv4 : lists.ipv6;
+    return list.check(address, family);
+  };
 }
 
-/** Addresses are checked in their plain form, so a network of IPv4-mapped addresses must become an IPv4 network too. */
+/** IPv4-mapped addresses are checked against the IPv4 networks, so a network of such addresses must become one. */
 function plainNetwork(network: string): string {
   const [address = '', prefix = '128'] = network.split('/');
   const plain = plainAddress(address);
