@@ -70,6 +70,7 @@ export async function bundle(root: string, entry: string, plugins: Plugin[] = []
       target: 'node26',
       write: false,
       rolldownOptions: {
+        checks: { bundlerTimings: false },
         // A comment before each module names its source, for those who follow a stack trace.
         experimental: { attachDebugInfo: 'simple' },
         output: {
@@ -130,6 +131,7 @@ export async function bundleModule(root: string, entry: string, plugins: Plugin[
       outDir: directory,
       emptyOutDir: false,
       rolldownOptions: {
+        checks: { bundlerTimings: false },
         makeAbsoluteExternalsRelative: false,
         experimental: { attachDebugInfo: 'simple' },
         output: { codeSplitting: false, comments: { jsdoc: false }, entryFileNames: 'bundle.js' },

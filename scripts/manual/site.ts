@@ -57,6 +57,7 @@ async function buildAssets(directory: string, plugins: Plugin[]): Promise<void> 
       modulePreload: false,
       reportCompressedSize: false,
       rolldownOptions: {
+        checks: { bundlerTimings: false },
         input: join(project, 'src/ui/manual/search.ts'),
         output: { format: 'iife', entryFileNames: 'search.js', assetFileNames: '[name][extname]' },
       },

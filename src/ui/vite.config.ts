@@ -14,6 +14,9 @@ const treeshake = {
   manualPureFunctions: ['namesWhere'],
 };
 
+/** On a busy machine, the bundler would print a table of its timings during `npm start`. */
+const checks = { bundlerTimings: false };
+
 export default defineConfig({
   root: import.meta.dirname,
   // The paths are relative, so that a reverse proxy can serve the UI under any path.
@@ -30,6 +33,7 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     reportCompressedSize: true,
     rolldownOptions: {
+      checks,
       treeshake,
       input: ['index.html', 'docs.css'].map((file) => `${import.meta.dirname}/${file}`),
       output: {
@@ -47,5 +51,5 @@ export default defineConfig({
       },
     },
   },
-  worker: { format: 'es', rolldownOptions: { treeshake } },
+  worker: { format: 'es', rolldownOptions: { checks, treeshake } },
 });

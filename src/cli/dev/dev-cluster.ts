@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { startedByDevFlag } from '../options/member-flags.ts';
-import { DevJournal, type JournalLine, type StatusObservation } from './dev-journal.ts';
+import { DevJournal, type JournalLine, type StatusObservation, slowStartMs } from './dev-journal.ts';
 import type { PlannedMember } from './dev-plan.ts';
 import { type DevMember, DevProcess } from './dev-process.ts';
 
@@ -10,9 +10,6 @@ const responseTimeoutMs = 1_500;
 
 /** This time exceeds the default of a member's shutdown-grace-ms, so that members normally end by themselves. */
 const stopGraceMs = 15_000;
-
-/** If the cluster has no leader this long after its start, the user is referred to the log files. */
-const slowStartMs = 15_000;
 
 /** Runs each member of a development cluster as a child process, and reports failures, restarts and elections. */
 export class DevCluster {

@@ -26,16 +26,25 @@ interface MemberView {
  */
 const reportAfterMs = 2_000;
 
+/** A start counts as failed after it has made no progress for this long. */
+export const slowStartMs = 15_000;
+
 /** Turns observations of a cluster into log lines, one for each change. The caller passes the time. */
 export class DevJournal {
   readonly #members: ReadonlyMap<string, MemberView>;
   readonly #startedMs: number;
+  /** The members that have neither responded nor ended since the start. */
+  readonly #awaited: Set<string>;
+  /** The time of the start, or at which the latest member responded or ended for the first time. */
+  #progressMs: number;
   #leader: string | null = null;
   #leaderlessSinceMs: number;
   #ready = false;
 
   constructor(memberIds: readonly string[], nowMs: number) {
     this.#startedMs = nowMs;
+    this.#awaited = new Set(memberIds);
+    this.#progressMs = nowMs;
     this.#leaderlessSinceMs = nowMs;
     this.#members = new Map(
       memberIds.map((id): [string, MemberView] => [
@@ -64,19 +73,29 @@ export class DevJournal {
   observed(id: string, observation: StatusObservation, nowMs: number): readonly JournalLine[] {
     const member = this.#member(id);
     if (member.state === 'ended') return [];
-    const lines = observation.type === 'answer' ? answered(id, member, observation, nowMs) : silent(id, member, nowMs);
-    return [...lines, ...this.#updateLeader(nowMs)];
+    if (observation.type === 'silence') return [...silent(id, member, nowMs), ...this.#updateLeader(nowMs)];
+    if (this.#awaited.delete(id)) this.#progressMs = nowMs;
+    return [
+      ...answered(id, member, observation, nowMs),
+      ...advised(id, member, observation.status, this.#isStarting(nowMs), nowMs),
+      ...this.#updateLeader(nowMs),
+    ];
   }
 
   /** Records that the process of a member has ended, and returns the lines to print. */
   ended(id: string, how: string, nowMs: number): readonly JournalLine[] {
     Object.assign(this.#member(id), { state: 'ended', leader: null });
+    if (this.#awaited.delete(id)) this.#progressMs = nowMs;
     return [{ kind: 'bad', text: `${id} ${how}` }, ...this.#updateLeader(nowMs)];
   }
 
   /** Records the new process of a member. The restart is printed later, when the member knows a leader. */
   startedAgain(id: string, processId: number | undefined): void {
     Object.assign(this.#member(id), { state: 'starting', newProcessId: processId ?? null });
+  }
+
+  #isStarting(nowMs: number): boolean {
+    return (!this.#ready || this.#awaited.size > 0) && nowMs - this.#progressMs < slowStartMs;
   }
 
   /** If several members claim to lead, the one with the highest term is the leader. */
@@ -134,18 +153,29 @@ function answered(
     lines.push({ kind: 'good', text: `${id} restarted (process ${member.newProcessId})` });
     member.newProcessId = null;
   }
-  const { advice: text, findings = [] } = status;
+  return lines;
+}
+
+/**
+ * @param isStarting holds back the advice, because members that wait for each other advise to check `--peers` and
+ *   `--join`, which `dev` sets itself. Lost data is reported at once, because waiting does not repair it.
+ */
+function advised(
+  id: string,
+  member: MemberView,
+  { advice: text, findings = [] }: ClusterStatus,
+  isStarting: boolean,
+  nowMs: number,
+): readonly JournalLine[] {
   // Problems are compared by code and members, because the counts and times in their messages keep changing.
   const pattern = findings.map(({ code, members }) => [code, ...members]).join();
   if (pattern !== member.advice.pattern) member.advice = { pattern, sinceMs: nowMs, isReported: false };
   const { sinceMs, isReported } = member.advice;
-  // A problem is printed only if it lasts, because the members of a new cluster briefly wait for each other.
-  if (text !== null && !isReported && nowMs - sinceMs >= reportAfterMs) {
-    member.advice = { pattern, sinceMs, isReported: true };
-    lines.push({ kind: 'bad', text: text.startsWith(`${id} `) ? text : `${id}: ${text}` });
-    if (has(findings, 'needs-replacement', id)) lines.push({ kind: 'bad', text: beginAgain });
-  }
-  return lines;
+  const hasLostData = has(findings, 'needs-replacement', id);
+  if (text === null || isReported || nowMs - sinceMs < reportAfterMs || (isStarting && !hasLostData)) return [];
+  member.advice = { pattern, sinceMs, isReported: true };
+  const line: JournalLine = { kind: 'bad', text: text.startsWith(`${id} `) ? text : `${id}: ${text}` };
+  return hasLostData ? [line, { kind: 'bad', text: beginAgain }] : [line];
 }
 
 function silent(id: string, member: MemberView, nowMs: number): readonly JournalLine[] {

@@ -15,6 +15,12 @@ function journalOfThree(): DevJournal {
   return new DevJournal(['node-1', 'node-2', 'node-3'], 1_000);
 }
 
+function startedJournal(): DevJournal {
+  const journal = journalOfThree();
+  for (const id of ['node-1', 'node-2', 'node-3']) journal.observed(id, says('node-2', 1), 1_000);
+  return journal;
+}
+
 const texts = (lines: readonly { readonly text: string }[]) => lines.map(({ text }) => text);
 
 describe('the journal of a cluster', () => {
@@ -37,16 +43,33 @@ describe('the journal of a cluster', () => {
     expect(texts(failing.ended('node-1', 'ended', 3_000))).toContain('cluster ready: leader node-2 (2.0 s)');
   });
 
+  const waits: StatusObservation = {
+    type: 'answer',
+    status: statusOf(null, { advice: 'Waiting for node-3.', findings: [finding('founding', [])] }) as ClusterStatus,
+    serves: false,
+  };
+
   it('repeats the advice of a member that waits for its operator, once and not at once', () => {
-    const journal = journalOfThree();
-    const waits: StatusObservation = {
-      type: 'answer',
-      status: statusOf(null, { advice: 'Waiting for node-3.', findings: [finding('founding', [])] }) as ClusterStatus,
-      serves: false,
-    };
+    const journal = startedJournal();
     expect(texts(journal.observed('node-1', waits, 1_100))).toEqual([]);
     expect(texts(journal.observed('node-1', waits, 3_100))).toEqual(['node-1: Waiting for node-3.']);
     expect(texts(journal.observed('node-1', waits, 9_000))).toEqual([]);
+  });
+
+  it('holds back the advice until the start has made no progress for 15 s', () => {
+    const journal = journalOfThree();
+    journal.observed('node-1', waits, 2_000);
+    expect(journal.observed('node-1', waits, 10_000)).toEqual([]);
+    journal.observed('node-2', says(null, 0), 12_000);
+    expect(journal.observed('node-1', waits, 26_999)).toEqual([]);
+    expect(texts(journal.observed('node-1', waits, 27_000))).toEqual(['node-1: Waiting for node-3.']);
+  });
+
+  it('holds back the advice while a ready cluster still waits for a slow member', () => {
+    const journal = journalOfThree();
+    journal.observed('node-1', waits, 2_000);
+    journal.observed('node-2', says('node-2', 1), 2_000);
+    expect([journal.ready, journal.observed('node-1', waits, 10_000)]).toEqual([true, []]);
   });
 
   it('offers --fresh for a member that has lost its data', () => {
@@ -61,7 +84,7 @@ describe('the journal of a cluster', () => {
   });
 
   it('names a member once, and does not repeat advice in which only a number has changed', () => {
-    const journal = journalOfThree();
+    const journal = startedJournal();
     const advised = (advice: string, nowMs: number) => {
       const status = statusOf(null, {
         advice,
