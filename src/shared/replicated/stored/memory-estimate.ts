@@ -3,8 +3,9 @@ import type { Registration } from '../records.ts';
 
 /*
  * These functions estimate the heap memory of the state, with the same result on every member. The size of the JSON is
- * not enough: 10 KB of JSON take between 20 KB and 390 KB of heap, depending on the content. The constants were
- * measured on Node 20. For records that share their metadata, the estimate is up to three times the real use.
+ * not enough: 10 KB of JSON take between 20 KB and 390 KB of heap, depending on the content. The constants describe
+ * parsed records, so a record that is packed or shares its metadata takes much less. They decide which commands the
+ * state machine refuses, and must not follow the version of Node.js.
  */
 
 /** The fixed memory of an instance, including its lease and its entries in the indexes. */

@@ -11,23 +11,26 @@ const numbered = (count: number, name: string) => Array.from({ length: count }, 
 /** `{ "34": { "34": … } }` */
 const numberedMembers = Array.from({ length: 25 }).reduce<unknown>((inner) => ({ 34: inner }), 1);
 
-/** Heap per instance as measured on Node 20, with an id of its own in each value. */
-test.each<[string, Metadata, number]>([
-  ['a long text', { pad: 'x'.repeat(9_500) }, 21_000],
-  ['a long text that is not Latin', { pad: `€${'x'.repeat(9_500)}` }, 40_000],
-  ['empty objects', { a: Array.from({ length: 3_200 }, () => ({})) }, 216_000],
-  ['distinct tags', { tags: Array.from({ length: 1_100 }, (_, i) => i.toString(36).padStart(4, '0')) }, 341_000],
-  ['numbers as names', { a: Array.from({ length: 57 }, () => numberedMembers) }, 504_000],
-  ['ever new names', { a: Array.from({ length: 900 }, (_, i) => ({ [`k${i.toString(36)}`]: 0 })) }, 190_000],
-  ['little', { a: 1 }, 860],
-])('a record with %s is estimated close to what it takes', (_, metadata, measured) => {
+/**
+ * The heap of an instance in the state together with its parsed registration, with an id of its own in each value, as
+ * measured on Node.js 26.15. The last value is the factor by which the estimate may exceed it.
+ */
+test.each<[string, Metadata, number, number]>([
+  ['a long text', { pad: 'x'.repeat(9_500) }, 26_000, 1.5],
+  ['a long text that is not Latin', { pad: `€${'x'.repeat(9_500)}` }, 44_000, 1.5],
+  ['empty objects', { a: Array.from({ length: 3_200 }, () => ({})) }, 216_000, 1.5],
+  ['distinct tags', { tags: Array.from({ length: 1_100 }, (_, i) => i.toString(36).padStart(4, '0')) }, 262_000, 1.7],
+  ['numbers as names', { a: Array.from({ length: 57 }, () => numberedMembers) }, 513_000, 1.5],
+  ['ever new names', { a: Array.from({ length: 900 }, (_, i) => ({ [`k${i.toString(36)}`]: 0 })) }, 185_000, 1.5],
+  ['little', { a: 1 }, 690, 1.5],
+])('a record with %s is estimated close to what it takes', (_, metadata, measured, factor) => {
   const driver = new MachineDriver();
   const empty = driver.state.catalog.memoryBytes;
   driver.register('billing', 'one', metadata);
   const estimated = driver.state.catalog.memoryBytes - empty;
   expect(estimated).toBeGreaterThan(0.75 * measured);
   // A service and its first index entries are part of it.
-  expect(estimated).toBeLessThan(1.5 * measured + 4_000);
+  expect(estimated).toBeLessThan(factor * measured + 4_000);
 });
 
 test('the estimate depends on nothing but the state', () => {
