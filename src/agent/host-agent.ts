@@ -112,10 +112,8 @@ export class HostAgent {
       wallMs: Date.now,
       log,
     });
-    let onLeave = () => {};
-    this.left = new Promise((resolve) => {
-      onLeave = resolve;
-    });
+    const { promise: left, resolve: onLeave } = Promise.withResolvers<void>();
+    this.left = left;
     const [{ link }, onReload] = [this.#forwarding, () => this.reload()];
     const store = new TakeoverStore(dataDirectory, config, log);
     this.#services = new HostServices({

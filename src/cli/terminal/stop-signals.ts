@@ -27,14 +27,8 @@ export function watchStopSignals(
   hasTerminal = isatty(0),
 ): StopSignals {
   let firstMs: number | null = null;
-  let stop: (signal: string) => void = () => {};
-  let stopNow: (signal: string) => void = () => {};
-  const first = new Promise<string>((resolve) => {
-    stop = resolve;
-  });
-  const again = new Promise<string>((resolve) => {
-    stopNow = resolve;
-  });
+  const { promise: first, resolve: stop } = Promise.withResolvers<string>();
+  const { promise: again, resolve: stopNow } = Promise.withResolvers<string>();
   for (const name of names) {
     source.on(name, () => {
       if (name === 'SIGHUP' && !hasTerminal) return;

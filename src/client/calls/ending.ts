@@ -4,7 +4,7 @@ import { type Facilities, systemFacilities } from './facilities.ts';
  * A signal that is aborted when one of its sources is aborted, or when its time is up. `release` disconnects it from
  * both.
  *
- * It replaces `AbortSignal.any`, which holds its sources weakly. Some versions of Node.js lose the abort of a source that
+ * It replaces `AbortSignal.any`, which holds its sources weakly. Node.js loses the abort of a source that
  * is collected (nodejs/node, issue 65995), so a call would never time out.
  */
 export class Ending {

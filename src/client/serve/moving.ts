@@ -72,5 +72,5 @@ function hasAddress(host: string): boolean {
 
 /** Replaces a `host:port` in a text, but no longer host or port that contains it. */
 function withAddress(text: string, from: string, to: string): string {
-  return text.replace(new RegExp(`(?<![\\w.-])${from.replace(/[.[\]]/g, '\\$&')}(?!\\d)`, 'g'), to);
+  return text.replace(new RegExp(`(?<![\\w.-])${RegExp.escape(from)}(?!\\d)`, 'g'), to);
 }

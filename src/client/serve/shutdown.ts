@@ -70,10 +70,7 @@ export async function shutDown(shutdown: Shutdown): Promise<void> {
   if (!traffic) return cleanUp(close?.());
 
   const { drained, ownerClosed, releaseOwner } = closePort(server);
-  let onlyStreamsRemain = (): void => {};
-  const onlyStreams = new Promise<void>((resolve) => {
-    onlyStreamsRemain = resolve;
-  });
+  const { promise: onlyStreams, resolve: onlyStreamsRemain } = Promise.withResolvers<void>();
   let streamsEndMs = Number.POSITIVE_INFINITY;
   // `close` of a server ends only the connections that are idle at that moment.
   const sweep = setInterval(() => {

@@ -112,7 +112,7 @@ class TextSearch {
 
   /** Fills the result up to its limit with instances whose id, address or version contains the text. */
   *inInstances(blocks: Iterable<Block>, index: SearchIndex): Sliced<void> {
-    const pattern = new RegExp(this.#text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
+    const pattern = new RegExp(RegExp.escape(this.#text), 'iu');
     const mayMatch = ({ registration }: Row): boolean =>
       pattern.test(registration.id) || pattern.test(registration.version) || registration.mayHaveAddressWith(pattern);
     for (const block of blocks) {

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 
 /*
  * Members and agents use undocumented parts of Node's sockets and HTTP server only in this file. Node has no public API
- * for any of them. `test/shared/listeners/node-internals.gate.test.ts` checks each one on every supported version of Node.js.
+ * for any of them. `test/shared/listeners/node-internals.gate.test.ts` checks each one.
  */
 
 export type Emit = (event: string | symbol, ...values: unknown[]) => boolean;

@@ -83,10 +83,7 @@ export class ConsulChanges {
     const { facilities, readings, signal } = this.#context;
     const reading = readings.add();
     let index = 0;
-    let onResponse = () => {};
-    const started = new Promise<void>((resolve) => {
-      onResponse = resolve;
-    });
+    const { promise: started, resolve: onResponse } = Promise.withResolvers<void>();
     const query = async () => {
       try {
         const result = await this.#reads.changeAfter(index, path, schema);

@@ -1,4 +1,3 @@
-/** The resident memory depends on the version of Node.js, so run this test on the version of the packages too. */
 import { readFileSync } from 'node:fs';
 import { Agent, get } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';

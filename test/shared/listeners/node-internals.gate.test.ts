@@ -149,6 +149,6 @@ test('a TLS socket without a TLS server reports a failed handshake', async () =>
 test('no other source file uses these internals', () => {
   const internals = /\.emit = |\._[a-z]\w*\b(?<!\._tcp|\._udp|\._zod)|\.parser\b|\b_closed\b|_tlsError|shouldKeepAlive/;
   const users = filesBelow('src').filter((file) => file.endsWith('.ts') && internals.test(read(`src/${file}`)));
-  // The client is a package of its own. The tests in client/serve check its uses on each version of Node.js.
+  // The client is a package of its own. The tests in client/serve check its uses.
   expect(users.toSorted()).toEqual(['client/serve/traffic.ts', 'shared/listeners/node-internals.ts']);
 });

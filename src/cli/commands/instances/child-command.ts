@@ -1,8 +1,8 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import type { EventEmitter } from 'node:events';
 import { access, constants as modes, stat } from 'node:fs/promises';
-import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { convertProcessSignalToExitCode } from 'node:util';
 import { writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { CommandEnded } from '../../terminal/exit-codes.ts';
 
@@ -21,8 +21,8 @@ const fromKeys = ['SIGINT', 'SIGQUIT'] as const;
  */
 const usualStopSignals = ['SIGTERM', 'SIGINT'] as const;
 
-/** Shells use these exit codes for a command that cannot run or is ended by a signal (POSIX Shell, section 2.8.2). */
-const cannotRun = { notFound: 127, notExecutable: 126, signalled: 128 };
+/** Shells use these exit codes for a command that cannot run (POSIX Shell, section 2.8.2). */
+const cannotRun = { notFound: 127, notExecutable: 126 };
 
 /** Programs are searched in these directories if PATH is not set. */
 const defaultPath = '/usr/bin:/bin';
@@ -78,7 +78,7 @@ export class ChildCommand {
   readonly #stopping = new AbortController();
   #child: ChildProcess | null = null;
   #beforeStop = async () => {};
-  #stoppedBy: string | null = null;
+  #stoppedBy: NodeJS.Signals | null = null;
   #endedBySignal: string | null = null;
 
   /**
@@ -188,7 +188,6 @@ export class ChildCommand {
   }
 }
 
-function exitCodeOf(code: number | null, signal: string | null): number {
-  if (signal === null) return code ?? 1;
-  return cannotRun.signalled + ((constants.signals as Readonly<Record<string, number>>)[signal] ?? 0);
+function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number {
+  return signal === null ? (code ?? 1) : convertProcessSignalToExitCode(signal);
 }

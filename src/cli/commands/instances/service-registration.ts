@@ -44,10 +44,7 @@ export async function startRegistration(
   stopping: AbortSignal,
   report: (text: string) => void,
 ): Promise<{ readonly kept: Promise<KeptRegistration> }> {
-  let letServiceStart = () => {};
-  const mayStart = new Promise<void>((resolve) => {
-    letServiceStart = resolve;
-  });
+  const { promise: mayStart, resolve: letServiceStart } = Promise.withResolvers<void>();
   let isRunning = false;
   let isReady = false;
   const whenReady = Promise.resolve(ready).then(() => {
