@@ -13,7 +13,7 @@ _READ_EVERY_SECONDS = 1.0
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----", re.ASCII)
 
-FilePath = str | os.PathLike[str]
+type FilePath = str | os.PathLike[str]
 
 #: ``None`` stands for the certificates of the system.
 type Trust = ssl.SSLContext | CaFile | None

@@ -261,7 +261,7 @@ def _is_readable(kept: socket.socket) -> bool:
 
 def reason_of(problem: Exception) -> str:
     """Why a connection failed, in a few words."""
-    if isinstance(problem, socket.timeout):
+    if isinstance(problem, TimeoutError):
         return "timed out"
     if isinstance(problem, ssl.SSLError) and problem.reason == "WRONG_VERSION_NUMBER":
         return "it does not use TLS: try http:// instead of https://"

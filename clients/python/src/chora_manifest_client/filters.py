@@ -10,7 +10,7 @@ from .errors import ValidationError
 from .member import Query
 
 #: What the value of a key of the metadata can be compared with.
-MetadataValue = str | int | float | bool | None
+type MetadataValue = str | int | float | bool | None
 
 
 class ChoiceFilters(TypedDict, total=False):

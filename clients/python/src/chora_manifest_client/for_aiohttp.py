@@ -5,7 +5,6 @@
 >>> await http.get("http://billing/invoices/7")
 """
 
-import asyncio
 
 import aiohttp
 from yarl import URL
@@ -137,7 +136,7 @@ def _classify(error: Exception, target: Target) -> Outcome:
         return "certificate"
     if isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)):
         return classify_failed_connect(error, target)
-    if isinstance(error, asyncio.TimeoutError):
+    if isinstance(error, TimeoutError):
         return "timeout"
     # In this way the library wraps an error of the program's own stream.
     if type(error) is aiohttp.ClientConnectionError and not isinstance(error.__cause__, (OSError, type(None))):

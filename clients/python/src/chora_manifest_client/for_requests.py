@@ -5,7 +5,6 @@
 >>> http.get("http://billing/invoices/7", timeout=2)
 """
 
-import socket
 import traceback
 from collections.abc import Iterator
 from typing import Any
@@ -155,7 +154,7 @@ def _classify(error: Exception, target: Target) -> Outcome:
     if any(isinstance(each, (NewConnectionError, ConnectTimeoutError)) or _arose_in_connect(each) for each in causes):
         return classify_failed_connect(error, target)
     # The library reports a timeout during the upload as a broken connection.
-    if any(isinstance(each, (requests.Timeout, socket.timeout)) for each in causes):
+    if any(isinstance(each, (requests.Timeout, TimeoutError)) for each in causes):
         return "timeout"
     return classify_broken_connection(error, target) if isinstance(error, requests.ConnectionError) else "cancelled"
 

@@ -25,7 +25,7 @@ _SUPERSEDED = (
 )
 
 #: The asynchronous manager awaits coroutines. The other one ignores the result.
-HookResult = Awaitable[None] | None
+type HookResult = Awaitable[None] | None
 
 
 @dataclass(frozen=True)

@@ -3,9 +3,8 @@
 import json
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
-from typing import ContextManager
 
 from .errors import LeaseMismatchError, ManifestError, ServiceNotFoundError
 from .leases import Leases, Registration
@@ -176,7 +175,7 @@ class KeptRegistration:
         """See ``Candidacy.postpone``."""
         return self.candidacy is not None and self.candidacy.postpone(request, reason)
 
-    def stepping_down(self, reason: str) -> ContextManager[None]:
+    def stepping_down(self, reason: str) -> AbstractContextManager[None]:
         """Stops the work of a leader before the block sends a request that hands the leadership on."""
         return nullcontext() if self.candidacy is None else self.candidacy.paused(reason)
 

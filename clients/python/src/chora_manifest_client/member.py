@@ -18,7 +18,7 @@ from .event_stream import EventStream
 from .plaintext import PlaintextGuard
 
 #: Names and values of a query string.
-Query = tuple[tuple[str, str], ...]
+type Query = tuple[tuple[str, str], ...]
 
 _STATUS_LIMIT_SECONDS = 2.0
 

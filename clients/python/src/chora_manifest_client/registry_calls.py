@@ -39,7 +39,7 @@ _ATTEMPT_SHARE = 0.5
 MIN_ATTEMPT_SECONDS = 0.25
 
 #: A bearer token, or a function that is called for each request, so that the token can change.
-AuthToken = str | Callable[[], str] | None
+type AuthToken = str | Callable[[], str] | None
 
 
 #: How long the task of this thread waited for it. Its first call sets this to zero.

@@ -17,7 +17,7 @@ _DEFAULT_WEIGHT = 100
 _MAX_SERVICES = 10_000
 
 #: The instances with the best health, and the running sums of their weights if these differ.
-_Usable = tuple[Sequence[ServiceRecord], Sequence[int]]
+type _Usable = tuple[Sequence[ServiceRecord], Sequence[int]]
 
 
 class Rotation:

@@ -11,13 +11,13 @@ from typing import Any
 from . import clock, fork_safety, green
 
 #: What ``socket.getaddrinfo`` returns: family, type, protocol, canonical name, address.
-AddressInfo = tuple[Any, ...]
+type AddressInfo = tuple[Any, ...]
 
 #: How long the result of a lookup is used if it came too late for a caller. If the first name server is down, each lookup
 #: takes 5 s, which is longer than any attempt.
 LATE_RESULT_SECONDS = 30.0
 
-_Key = tuple[int, str, int]
+type _Key = tuple[int, str, int]
 
 # The key contains the process id, because a forked child has no thread that finishes its parent's lookups.
 _lookups: dict[_Key, _Lookup] = {}
@@ -81,7 +81,7 @@ class _TimedReader(io.RawIOBase):
             with suppress(ssl.SSLWantReadError):
                 if (size_bytes := self._stream.readinto(buffer)) is not None:
                     return size_bytes
-            with suppress(socket.timeout):
+            with suppress(TimeoutError):
                 green.wait_readable(timed.raw.fileno(), _left_seconds(timed.deadline))
             timed.limit()
 

@@ -25,8 +25,8 @@ _SAMPLE_SIZE = 16
 #: A balancer remembers at least half of this many MCP sessions, and forgets those that were not used for longest.
 _MAX_SESSIONS = 20_000
 
-Targets = Sequence[Target]
-Condition = Callable[[Target], bool]
+type Targets = Sequence[Target]
+type Condition = Callable[[Target], bool]
 
 
 class Settings(NamedTuple):

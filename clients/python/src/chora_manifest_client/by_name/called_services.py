@@ -5,8 +5,8 @@ import concurrent.futures
 import functools
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import nullcontext, suppress
-from typing import Any, ContextManager, NoReturn
+from contextlib import AbstractContextManager, nullcontext, suppress
+from typing import Any, NoReturn
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from .. import arguments, fork_safety
@@ -27,12 +27,12 @@ from .target import Target, normalize_origin
 from .waits import Wait
 from .witness import ReportAs, reporter_of
 
-Registry = CachedRegistry | ManifestClient
+type Registry = CachedRegistry | ManifestClient
 
 #: If the watch is behind, a call waits this long for the registry, and then uses the last known instances. A longer wait
 #: would exceed the time limit of the call's own caller.
 _REFRESH_SECONDS = 0.25
-ServiceFilters = Mapping[str, InstanceFilters] | None
+type ServiceFilters = Mapping[str, InstanceFilters] | None
 
 
 class CalledServices:
@@ -91,7 +91,7 @@ class CalledServices:
                 await service.rereading.read_async(self._cache)
         return self._begin(service or _refuse(self._not_found, authority), link, method, path, query, headers)
 
-    def watch(self, call: Call, kind: type[Wait], timeout_error: type[Exception]) -> ContextManager[None]:
+    def watch(self, call: Call, kind: type[Wait], timeout_error: type[Exception]) -> AbstractContextManager[None]:
         """Surrounds an attempt. The block raises ``timeout_error`` if the call must leave a frozen instance."""
         if not call.is_safe:
             return nullcontext()
@@ -171,7 +171,7 @@ class CalledServices:
         service = self._service(scheme, authority)
         if service:
             if refresh := self._cache._refresh_in_background(service.question):
-                with suppress(asyncio.TimeoutError):
+                with suppress(TimeoutError):
                     await asyncio.wait_for(asyncio.wrap_future(refresh), _REFRESH_SECONDS)
             service.balancer.update(await self._cache._read_async(service.question))
         return service

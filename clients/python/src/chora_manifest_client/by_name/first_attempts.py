@@ -3,7 +3,7 @@
 from typing import Any
 
 #: The counts of one instance, as a report has them.
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 
 
 class FirstAttempts:

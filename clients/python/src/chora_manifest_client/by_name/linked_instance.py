@@ -16,7 +16,7 @@ from .target import Target, normalize_origin
 #: - ``skipped``: the call has begun elsewhere, because the instance is paused and has failed the same request
 #: - ``failed``: the instance could not serve the call, which goes on elsewhere
 #: - ``final``: the instance's response is the result of the call, and the call never goes back to it
-_Stage = Literal["preferred", "skipped", "failed", "final"]
+type _Stage = Literal["preferred", "skipped", "failed", "final"]
 
 
 class LinkedInstance:

@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-Shortage = Literal["descriptors", "ports", "memory"]
+type Shortage = Literal["descriptors", "ports", "memory"]
 
 #: A number is the status of the instance's response. Otherwise:
 #:
@@ -13,7 +13,7 @@ Shortage = Literal["descriptors", "ports", "memory"]
 #: - ``timeout``: the instance has not responded in time on an open connection
 #: - ``descriptors``, ``ports`` and ``memory``: no connection was made, because the caller itself lacks these
 #: - ``cancelled``: the caller has given up or made a mistake, which says nothing about the instance
-Outcome = int | Shortage | Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]
+type Outcome = int | Shortage | Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]
 
 SHORTAGES: frozenset[Outcome] = frozenset(["descriptors", "ports", "memory"])
 

@@ -106,7 +106,7 @@ class _Tally:
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 
 
-_Tallies = dict[CircuitBreaker, _Tally]
+type _Tallies = dict[CircuitBreaker, _Tally]
 
 
 class Reporter:

@@ -44,7 +44,7 @@ class Rereading:
 
     async def read_async(self, cache: CachedRegistry) -> None:
         if read := self._awaited_read(cache):
-            with suppress(asyncio.TimeoutError):
+            with suppress(TimeoutError):
                 await asyncio.wait_for(asyncio.wrap_future(read.ended), read.awaited_until - self._monotonic())
 
     def _awaited_read(self, cache: CachedRegistry) -> _Read | None:

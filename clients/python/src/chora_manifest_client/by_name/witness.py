@@ -12,7 +12,7 @@ from ..member import Request
 from .first_attempts import Fields
 from .reporter import Reporter
 
-ReportAs = str | Literal[False] | None
+type ReportAs = str | Literal[False] | None
 
 #: The reporters of each client, by the option ``report_as``.
 _reporters: weakref.WeakKeyDictionary[ManifestClient, dict[str | None, Reporter]] = weakref.WeakKeyDictionary()

@@ -18,7 +18,7 @@ from .grant import Grant
 
 _logger = logging.getLogger("chora_manifest_client")
 
-OnLost = Callable[[LockLostError], object] | None
+type OnLost = Callable[[LockLostError], object] | None
 
 
 class _LockBase:

@@ -55,8 +55,8 @@ class AsyncTerm(_TermBase):
         return await self._grant.wait_lost_async(timeout)
 
 
-Lead = Callable[[Term], object]
-AsyncLead = Callable[[AsyncTerm], Awaitable[object]]
+type Lead = Callable[[Term], object]
+type AsyncLead = Callable[[AsyncTerm], Awaitable[object]]
 
 
 def check_lead(lead: object, is_awaited: bool) -> None:

@@ -11,10 +11,10 @@ from .feeds import Feeds
 from .open_work import OpenWork, Work, work_of
 from .refusal import DISCARD_SECONDS, refusal_headers
 
-Message = dict[str, Any]
-Receive = Callable[[], Awaitable[Message]]
-Send = Callable[[Message], Awaitable[None]]
-Application = Callable[[Message, Receive, Send], Awaitable[None]]
+type Message = dict[str, Any]
+type Receive = Callable[[], Awaitable[Message]]
+type Send = Callable[[Message], Awaitable[None]]
+type Application = Callable[[Message, Receive, Send], Awaitable[None]]
 
 _SERVICE_HEADER = SERVICE_HEADER.encode()
 
@@ -115,7 +115,7 @@ async def _refuse(scope: Message, receive: Receive, send: Send, headers: list[tu
     head = {"status": REFUSAL_STATUS, "headers": [(name.encode(), value.encode()) for name, value in headers]}
     if scope["type"] == "http":
         await send({"type": "http.response.start", **head})
-        with suppress(asyncio.TimeoutError):
+        with suppress(TimeoutError):
             await asyncio.wait_for(_discard_body(receive), DISCARD_SECONDS)
         await send({"type": "http.response.body"})
     elif "websocket.http.response" in (scope.get("extensions") or {}):

@@ -24,7 +24,7 @@ _AGENT_RESPONSE_SECONDS = 10.0
 _ALL_INTERFACES = ("0.0.0.0", "::")
 
 #: Returns the status of the cluster.
-ReadStatus = Callable[[], Mapping[str, Any]]
+type ReadStatus = Callable[[], Mapping[str, Any]]
 
 
 def is_detected(bound: str | None) -> bool:

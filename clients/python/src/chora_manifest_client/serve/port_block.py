@@ -17,7 +17,7 @@ _logger = logging.getLogger("chora_manifest_client")
 
 _WARN_AFTER_SECONDS = 10.0
 
-_Registered = Callable[..., AsyncRegisteredInstance]
+type _Registered = Callable[..., AsyncRegisteredInstance]
 
 
 @asynccontextmanager

@@ -18,7 +18,7 @@ class UvicornServer(Protocol):
         """Serves until ``should_exit`` is set."""
 
 
-Server = socketserver.TCPServer | UvicornServer
+type Server = socketserver.TCPServer | UvicornServer
 
 
 def control_of(server: Server, mark: str, grace: Grace) -> UvicornControl | SocketServerControl:

@@ -17,8 +17,9 @@ For programs in other languages, ``python3 -m chora_manifest_client.testing --po
 import sys
 import threading
 from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, ContextManager
+from typing import Any
 
 from .. import ManifestClient
 from .http_calls import Reply
@@ -75,7 +76,7 @@ class TestRegistry:
         """Lets time pass for all leases: instances without a heartbeat become ``unhealthy`` or are removed, and locks end."""
         self._state.advance(seconds)
 
-    def outage(self) -> ContextManager[None]:
+    def outage(self) -> AbstractContextManager[None]:
         """Ends all watches, and rejects every request with 503 for the length of a ``with`` block.
 
         No lease expires in this time. If it is longer than 60 seconds, instances are ``unknown`` until their next heartbeat.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from .record_types import Record
 
 #: The name of a lock and its environment, which is empty if the lock has none.
-LockKey = tuple[str, str]
+type LockKey = tuple[str, str]
 
 _SHOWN_OWNERS = 10
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from .record_types import Record
 
 #: The name of a service and the environment of an election.
-Group = tuple[str, str]
+type Group = tuple[str, str]
 
 LEADER_FIELDS = ("leader", "leader_token")
 

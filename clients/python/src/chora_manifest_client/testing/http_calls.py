@@ -11,7 +11,7 @@ from ..environment_names import environment_problem, is_environment, long_name
 from .json_body import parse_json
 from .rejections import Rejection, invalid
 
-Query = Mapping[str, list[str]]
+type Query = Mapping[str, list[str]]
 
 _JSON_TYPE = re.compile(r"application/(?!json-patch)([\w.-]+\+)?json\s*(;.*)?", re.IGNORECASE)
 _MAX_BODY_BYTES = 64 * 1024

@@ -3,8 +3,8 @@
 import time
 from typing import Any
 
-Record = dict[str, Any]
-Key = tuple[str, str]
+type Record = dict[str, Any]
+type Key = tuple[str, str]
 #: What an operator sets, with its default.
 DEFAULT_MAINTENANCE: Record = {"draining": False, "weight": 100}
 

@@ -16,13 +16,13 @@ _COMPARATOR = re.compile(
 )
 
 #: Sorts by precedence: major, minor, patch, and the pre-release, of which none comes last.
-_Key = tuple[int, int, int, tuple[tuple[int, int, str], ...]]
+type _Key = tuple[int, int, int, tuple[tuple[int, int, str], ...]]
 _RELEASE = ((2, 0, ""),)
 #: Before the first pre-release.
 _LOWEST = ((0, 0, ""),)
 
-_Bound = tuple[str, _Key]
-_Alternative = tuple[list[_Bound], list[tuple[int, int, int]]]
+type _Bound = tuple[str, _Key]
+type _Alternative = tuple[list[_Bound], list[tuple[int, int, int]]]
 
 
 def is_version(text: str) -> bool:

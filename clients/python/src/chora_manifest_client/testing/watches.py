@@ -8,7 +8,7 @@ from .selection import Filter, concerns, shown
 from .state import PROGRESS_SECONDS, State
 
 #: The type, the id and the data of an event.
-Sent = tuple[str, int | None, Record]
+type Sent = tuple[str, int | None, Record]
 
 
 def watch(
