@@ -12,6 +12,7 @@ import threading
 from typing import Any
 
 import live
+from patience import await_that
 
 from chora_manifest_client import AsyncWatch, CachedRegistry, ManifestClient, Watch, WatchEvent
 
@@ -102,13 +103,13 @@ def main() -> None:
         cache.list_services()
         live.await_watches(cache)
         [view] = cache._views.values()
-        live.await_that(lambda: all(each.synced_at for each in followers), "every watch has the state")
+        await_that(lambda: all(each.synced_at for each in followers), "every watch has the state")
         print("started", flush=True)
 
         last = int(sys.stdin.readline())
-        live.await_that(lambda: all(each.revision >= last for each in followers), f"every watch has come to {last}")
+        await_that(lambda: all(each.revision >= last for each in followers), f"every watch has come to {last}")
 
-        live.await_that(lambda: view._position >= last, f"the cache has come to {last}")
+        await_that(lambda: view._position >= last, f"the cache has come to {last}")
         report = {
             "followers": [each.report() for each in followers],
             "cached": listed(cache),

@@ -2,13 +2,13 @@
 
 import os
 import sys
-import time
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ("src", "tests")]
+
+from patience import PATIENCE_SECONDS, await_that  # noqa: E402
 
 
 def urls() -> list[str]:
@@ -17,15 +17,6 @@ def urls() -> list[str]:
     if not value:
         raise RuntimeError("Set MANIFEST_TEST_URLS to the REST addresses of a running cluster, separated by commas.")
     return value.split(",")
-
-
-def await_that(condition: Callable[[], bool], what: str, seconds: float = 60.0) -> None:
-    """Waits until it is so. Raises ``AssertionError`` where it does not come to that."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"it did not come to this: {what}")
-        time.sleep(0.01)
 
 
 def await_watches(cache: Any) -> None:
@@ -37,7 +28,7 @@ def count_of_reads() -> int:
     """How often all nodes were asked for services so far, by their own count."""
     count = 0
     for url in urls():
-        with urllib.request.urlopen(f"{url}/v1/metrics", timeout=20) as answer:
+        with urllib.request.urlopen(f"{url}/v1/metrics", timeout=PATIENCE_SECONDS) as answer:
             text = answer.read().decode()
         for line in text.splitlines():
             if line.startswith("manifest_http_requests_total") and 'method="GET"' in line and "/services" in line:

@@ -10,6 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import live
+from patience import PATIENCE_SECONDS, await_that
+from patient_limits import raise_limits
 
 from chora_manifest_client import (
     CachedRegistry,
@@ -21,13 +23,16 @@ from chora_manifest_client import (
     ValidationError,
     WaitProgress,
 )
+from chora_manifest_client.environment import Environment
+
+raise_limits()
 
 
 class Live(unittest.TestCase):
     def setUp(self) -> None:
         first, *others = live.urls()
-        self.writer = ManifestClient(first, timeout=20)
-        self.reader = ManifestClient(others or first, timeout=20)
+        self.writer = ManifestClient(first)
+        self.reader = ManifestClient(others or first)
         self.addCleanup(self.writer.close)
         self.addCleanup(self.reader.close)
 
@@ -140,25 +145,26 @@ class Live(unittest.TestCase):
         self.assertEqual(found, sorted(ids))
 
     def test_a_registered_instance_that_was_removed_is_listed_again_until_its_block_ends(self) -> None:
-        ttl = {"heartbeat_interval": 1, "unhealthy_after": 2, "remove_after": 3}
+        ttl = {"heartbeat_interval": 1, "unhealthy_after": 600, "remove_after": 1200}
         again = threading.Event()
         with self.writer.registered(
             "live-block", "1.0.0", {"CLI": "x"}, ttl=ttl, on_reregistered=lambda _: again.set()
         ) as instance:
             self.assertEqual(instance.manager.interval_seconds, 1.0)
             self.reader.deregister("live-block", instance.id)
-            self.assertTrue(again.wait(20))
+            self.assertTrue(again.wait(PATIENCE_SECONDS))
             self.assertEqual(self.reader.wait_for(["live-block", "manifest"])["live-block"]["id"], instance.id)
         self.assertEqual(self.reader.get_instances("live-block"), [])
 
     def test_an_instance_is_registered_again_after_the_process_that_took_it_over_has_ended(self) -> None:
-        ttl = {"heartbeat_interval": 1, "unhealthy_after": 3, "remove_after": 5}
+        ttl = {"heartbeat_interval": 1, "unhealthy_after": 600, "remove_after": 1200}
         with self.writer.registered("live-twin", "1.0.0", {"CLI": "x"}, instance_id="twin", ttl=ttl) as instance:
             with self.reader.registered("live-twin", "2.0.0", {"CLI": "x"}, instance_id="twin", ttl=ttl) as later:
-                live.await_that(lambda: instance.manager.is_superseded, "the first process notices the second one")
-                time.sleep(3)
+                await_that(lambda: instance.manager.is_superseded, "the first process notices the second one")
+                sent = later.manager.heartbeats
+                await_that(lambda: later.manager.heartbeats >= sent + 3, "the second process has sent more heartbeats")
                 self.assertEqual((self.reader.get_service("live-twin")["version"], later.manager.failures), ("2.0.0", 0))
-            live.await_that(lambda: instance.manager.reregistrations == 1, "the first process registers again")
+            await_that(lambda: instance.manager.reregistrations == 1, "the first process registers again")
             self.assertEqual(self.reader.get_service("live-twin")["version"], "1.0.0")
             self.assertFalse(instance.manager.is_superseded)
         self.assertEqual(self.reader.get_instances("live-twin"), [])
@@ -171,22 +177,25 @@ class Live(unittest.TestCase):
         def start_it(_: WaitProgress) -> None:
             self.writer.register("live-late", "1.0.0", {"CLI": "x"}, instance_id="l")
 
-        found = self.reader.wait_for(["live-late"], timeout=20, on_progress=start_it)
+        found = self.reader.wait_for(["live-late"], timeout=PATIENCE_SECONDS, on_progress=start_it)
         self.assertEqual(found["live-late"]["id"], "l")
 
     def test_the_registry_wakes_whoever_waits(self) -> None:
         calls: list[Callable[[Callable[[WaitProgress], None]], Any]] = [
-            lambda told: self.reader.wait_for(["manifest", "live-wake-0"], timeout=60, on_progress=told),
-            lambda told: asyncio.run(self.reader.wait_for_async(["live-wake-1"], timeout=60, on_progress=told)),
+            lambda told: self.reader.wait_for(["manifest", "live-wake-0"], PATIENCE_SECONDS, on_progress=told),
+            lambda told: asyncio.run(self.reader.wait_for_async(["live-wake-1"], PATIENCE_SECONDS, on_progress=told)),
         ]
+        before = live.count_of_reads()
         for number, call in enumerate(calls):
             looks: list[WaitProgress] = []
             name = f"live-wake-{number}"
-            later = threading.Timer(1.5, lambda name=name: self.writer.register(name, "1.0.0", {"CLI": "x"}))
-            later.start()
-            self.assertEqual(call(looks.append)[name]["name"], name)
-            later.join()
-            self.assertLessEqual(len(looks), 2, "looks in vain; five where the registry is asked again and again")
+            with ThreadPoolExecutor(1) as thread:
+                found = thread.submit(call, looks.append)
+                await_that(lambda: looks, "the wait has begun")
+                self.writer.register(name, "1.0.0", {"CLI": "x"})
+                self.assertEqual(found.result()[name]["name"], name)
+            self.assertLessEqual(len(looks), 2)
+        self.assertEqual(live.count_of_reads(), before, "a wait asks the registry again and again")
 
     def test_who_depends_on_whom_is_told(self) -> None:
         self.writer.register("live-top", "1.0.0", {"CLI": "x"}, {"dependencies": ["live-middle"]})
@@ -203,13 +212,15 @@ class Live(unittest.TestCase):
 
     def test_reads_from_memory_cost_no_request_and_show_what_changes(self) -> None:
         first = self.writer.register("live-memory", "1.0.0", {"CLI": "x"})
-        with CachedRegistry(self.reader) as cache:
+        skipped_seconds = 0.0
+        environment = Environment(monotonic=lambda: time.monotonic() + skipped_seconds)
+        with ManifestClient(live.urls()[-1], environment=environment) as reader, CachedRegistry(reader) as cache:
             self.assertEqual(cache.get_service("live-memory")["id"], first)
             live.await_watches(cache)
             before = live.count_of_reads()
             for _ in range(3_000):
                 self.assertEqual(cache.get_service("live-memory")["id"], first)
-                time.sleep(0.001)
+                skipped_seconds += 0.001
             second = self.writer.register("live-memory", "1.0.0", {"CLI": "x"})
             self.await_ids(cache, {first, second})
             self.writer.deregister("live-memory", first)
@@ -219,7 +230,7 @@ class Live(unittest.TestCase):
             self.assertEqual(live.count_of_reads(), before)
 
     def await_ids(self, cache: CachedRegistry, ids: set[str]) -> None:
-        live.await_that(lambda: {each["id"] for each in cache.get_instances("live-memory")} == ids, str(ids))
+        await_that(lambda: {each["id"] for each in cache.get_instances("live-memory")} == ids, str(ids))
 
     def test_a_cache_applies_filters_as_the_registry_does(self) -> None:
         filters: list[dict[str, Any]] = [
@@ -248,13 +259,13 @@ class Live(unittest.TestCase):
                 for each in filters:
                     with self.subTest(each, shift=shift):
                         expected = self.reader.list_services(name="live-select", **each)
-                        live.await_that(
+                        await_that(
                             lambda: list(cache.list_services(name="live-select", **each)) == expected, str(each)
                         )
 
     def test_an_asynchronous_block_is_listed_while_it_runs(self) -> None:
         async def main() -> None:
-            async with ManifestClient(live.urls(), timeout=20) as client:
+            async with ManifestClient(live.urls()) as client:
                 async with client.registered_async("live-ablock", "1.0.0", {"CLI": "x"}) as instance:
                     self.assertEqual((await client.resolve_async(["live-ablock"]))["live-ablock"]["id"], instance.id)
                 self.assertEqual(await client.get_instances_async("live-ablock"), [])
@@ -276,7 +287,7 @@ class Live(unittest.TestCase):
 
     def test_an_asynchronous_watch_tells_the_same(self) -> None:
         async def main() -> None:
-            async with ManifestClient(live.urls(), timeout=20) as client:
+            async with ManifestClient(live.urls()) as client:
                 async with client.watch_async(name="live-awatch") as events:
                     own_id = await client.register_async("live-awatch", "1.0.0", {"CLI": "x"})
                     event = await anext(events)
@@ -286,11 +297,11 @@ class Live(unittest.TestCase):
 
     def test_the_registry_lists_itself_and_is_healthy(self) -> None:
         self.assertIn(":", self.reader.get_service("manifest")["interfaces"]["REST"])
-        self.assertEqual(self.reader.health()["status"], "healthy")
+        await_that(lambda: self.reader.health()["status"] == "healthy", "the member is healthy")
 
     def test_the_twins_for_asyncio_do_the_same(self) -> None:
         async def main() -> None:
-            async with ManifestClient(live.urls(), timeout=20) as client:
+            async with ManifestClient(live.urls()) as client:
                 ids = await asyncio.gather(
                     *(client.register_async("live-async", "1.0.0", {"CLI": "x"}) for _ in range(20))
                 )

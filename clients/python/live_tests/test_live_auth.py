@@ -4,8 +4,11 @@ import os
 import unittest
 
 import live
+from patient_limits import raise_limits
 
 from chora_manifest_client import ManifestClient, UnauthorizedError
+
+raise_limits()
 
 
 class Token(unittest.TestCase):

@@ -7,13 +7,17 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from typing import Any
 
-from live import await_that, await_watches, urls
+from live import await_watches, urls
+from patience import await_that
+from patient_limits import raise_limits
 
 from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord, ValidationError
 from chora_manifest_client.by_name.called_services import CalledServices
 from chora_manifest_client.testing import TestRegistry
 
 PREVIEW = "ann-on-staging"
+
+raise_limits()
 
 
 class LiveBoundary(unittest.TestCase):
@@ -23,7 +27,7 @@ class LiveBoundary(unittest.TestCase):
         self.writer = self.connect()
 
     def connect(self, url: str | None = None) -> ManifestClient:
-        return self.stack.enter_context(ManifestClient(url or urls(), timeout=30, discover=False))
+        return self.stack.enter_context(ManifestClient(url or urls(), discover=False))
 
     def put(self, name: str, environment: str, **metadata: Any) -> None:
         metadata["environment"] = environment
@@ -59,7 +63,7 @@ class LiveBoundary(unittest.TestCase):
         choices: list[Callable[[], ServiceRecord]] = [
             lambda: client.get_service(name),
             lambda: client.resolve([name])[name],
-            lambda: client.wait_for([name], 2)[name],
+            lambda: client.wait_for([name], 0)[name],
             lambda: CachedRegistry(client, watch=False).get_service(name),
             lambda: CalledServices(CachedRegistry(client, watch=False), "REST", None, None)
             .begin("http", name, "/", "", "GET", {})

@@ -5,15 +5,18 @@ import contextlib
 import unittest
 
 import live
+from patient_limits import raise_limits
 
 from chora_manifest_client import Explanation, Fact, ManifestClient, ValidationError
 
 REST = {"REST": "http://localhost:9000"}
 
+raise_limits()
+
 
 class Causes(unittest.TestCase):
     def setUp(self) -> None:
-        self.client = ManifestClient(live.urls(), timeout=20)
+        self.client = ManifestClient(live.urls())
         self.addCleanup(self.client.close)
 
     def test_the_history_has_the_reasons(self) -> None:

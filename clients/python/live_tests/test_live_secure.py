@@ -12,7 +12,9 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from live import await_that, await_watches, urls
+from live import await_watches, urls
+from patience import PATIENCE_SECONDS, await_that
+from patient_limits import raise_limits
 
 from chora_manifest_client import CachedRegistry, ManifestClient, UnauthorizedError, UnavailableError, ValidationError
 from chora_manifest_client.member import Member
@@ -22,13 +24,15 @@ TOKEN = Path(os.environ["MANIFEST_AUTH_TOKEN_FILE"])
 ADMIN = os.environ["MANIFEST_TEST_TOKEN"]
 CLI = {"CLI": "billing"}
 
+raise_limits()
+
 
 def as_admin(method: str, path: str, body: Any = None) -> Any:
     """Without the client, and with the strict checks of Python's default context."""
     context = ssl.create_default_context(cafile=CA)
     headers = {"Authorization": f"Bearer {ADMIN}", "Content-Type": "application/json"}
     request = urllib.request.Request(urls()[1] + path, body and json.dumps(body).encode(), headers, method=method)
-    with urllib.request.urlopen(request, context=context, timeout=30) as response:
+    with urllib.request.urlopen(request, context=context, timeout=PATIENCE_SECONDS) as response:
         return json.loads(response.read() or "null")
 
 
@@ -89,8 +93,8 @@ class Secured(unittest.TestCase):
                         await_that(lambda: len(cache.get_instances("billing-a")) == 2, "the cache has the new instance")
             self.assertEqual([each["id"] for each in billing()], [added])
 
-        with ManifestClient(urls(), timeout=30) as client:
-            asyncio.run(asyncio.wait_for(rotate(client), 60))
+        with ManifestClient(urls()) as client:
+            asyncio.run(asyncio.wait_for(rotate(client), 4 * PATIENCE_SECONDS))
 
     def test_4_a_call_in_progress_takes_the_new_token(self) -> None:
         replace_token("before")
@@ -103,12 +107,12 @@ class Secured(unittest.TestCase):
                 deleted.append(as_admin("DELETE", "/v1/tokens/before"))
             return send(*arguments)
 
-        with mock.patch.object(Member, "send", rotate_and_send), ManifestClient(urls()[1], timeout=30) as client:
+        with mock.patch.object(Member, "send", rotate_and_send), ManifestClient(urls()[1]) as client:
             self.assertEqual(client.register("billing-c", "1.0.0", CLI, instance_id="one"), "one")
 
     def test_5_finds_the_others_and_continues_there(self) -> None:
         with mock.patch.object(Member, "send", autospec=True, side_effect=Member.send) as send:
-            with ManifestClient(urls()[0], ADMIN, timeout=30) as client:
+            with ManifestClient(urls()[0], ADMIN) as client:
                 await_that(lambda: works(client) and client._calls.members.count == 3, "all members are known")
                 os.kill(int(os.environ["MANIFEST_TEST_FIRST_PID"]), signal.SIGTERM)
                 first = ManifestClient(urls()[0], ADMIN, retries=0, discover=False)

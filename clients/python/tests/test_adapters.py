@@ -19,12 +19,16 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 from unittest import mock
 
+from patience import PATIENCE_SECONDS
 from support.http_libraries import adapter_of, connection_error_of, sender
 from support.library_case import LibraryCase, with_other_libraries
 
 from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.reporter import Reporter
 from chora_manifest_client.served_as import REFUSAL_HEADER, REFUSAL_STATUS, SERVED_AS_KEY, SERVICE_HEADER
+
+#: The time limit of an HTTP library in the tests of that limit. The libraries have no clock that a test can move.
+LIMIT_SECONDS = 2.0
 
 
 class Seen(NamedTuple):
@@ -45,7 +49,7 @@ class Instance(BaseHTTPRequestHandler):
         body, length = bytearray(), int(self.headers.get("content-length", 0))
         while len(body) < length and (piece := self.rfile.read(min(length - len(body), 1 << 20))):
             body += piece
-            time.sleep(0.04 if is_slow else 0)
+            time.sleep(0.07 if is_slow else 0)
         while "transfer-encoding" in self.headers and not body.endswith(b"0\r\n\r\n"):
             body += self.rfile.readline() or b"0\r\n\r\n"
         return bytes(body)
@@ -133,7 +137,9 @@ class Httpx(LibraryCase):
         """Returns the instances that the reporter has learned a failure of, with its kind."""
         return {(each.args[1].record["id"], each.args[2]) for each in self.note.call_args_list if each.args[2]}
 
-    def send(self, method: str, urls: list[str], body: Any = None, timeout: float = 30, **headers: str) -> list[Any]:
+    def send(
+        self, method: str, urls: list[str], body: Any = None, timeout: float = PATIENCE_SECONDS, **headers: str
+    ) -> list[Any]:
         """Makes one call after another. Returns their statuses or errors. ``body`` can be a function that returns it."""
         results: list[Any] = []
         named = {key.replace("_", "-"): value for key, value in headers.items()}
@@ -151,7 +157,9 @@ class Httpx(LibraryCase):
         asyncio.run(run())
         return results
 
-    def call(self, other: str, method: str, url: str, body: Any = None, timeout: float = 30, **headers: str) -> list[Any]:
+    def call(
+        self, other: str, method: str, url: str, body: Any = None, timeout: float = PATIENCE_SECONDS, **headers: str
+    ) -> list[Any]:
         """Makes four calls to a service with a good instance and another one."""
         for kind in ("good", other):
             self.register(kind)
@@ -168,7 +176,7 @@ class Httpx(LibraryCase):
         self.assertEqual(arrived, [("a%2Fb?c=d", b"x", self.host)] * 4)
 
     def test_a_get_continues_after_a_timeout(self) -> None:
-        self.call("hanging", "GET", "http://billing/x", timeout=0.3)
+        self.call("hanging", "GET", "http://billing/x", timeout=LIMIT_SECONDS)
         kinds = [each.kind for each in self.seen]
         self.assertEqual(("hanging" in kinds, kinds.count("good")), (True, 4))
 
@@ -183,7 +191,7 @@ class Httpx(LibraryCase):
 
     def test_the_reporter_learns_the_kind_of_each_failure(self) -> None:
         for kind, failure in dict(dead="connection", broken="reset", sick="503", buggy="500", hanging="timeout").items():
-            self.call(kind, "GET", "http://billing/x", timeout=0.2 if kind == "hanging" else 30)
+            self.call(kind, "GET", "http://billing/x", timeout=LIMIT_SECONDS if kind == "hanging" else PATIENCE_SECONDS)
             self.assertIn((kind, failure), self.failures())
             self.client.deregister("billing", kind)
 
@@ -208,7 +216,7 @@ class Httpx(LibraryCase):
         self.register("good")
         self.register("full", f"https://{full_host}")
         self.register("silent", f"https://{silent_host}")
-        self.send("POST", [f"http://billing/{at}" for at in range(3)], [b"x"], timeout=0.5)
+        self.send("POST", [f"http://billing/{at}" for at in range(3)], [b"x"], timeout=LIMIT_SECONDS)
         self.assertCountEqual([each.path for each in self.seen], "012")
         self.assertLessEqual({("full", "connection"), ("silent", "connection")}, self.failures())
 
@@ -221,7 +229,7 @@ class Httpx(LibraryCase):
     def test_an_upload_that_makes_progress_outlasts_the_time_limit(self) -> None:
         self.register("slow")
         body = bytes(range(256)) * 160_000
-        self.assertEqual(self.send("POST", ["http://billing/x"], body, timeout=1.2), [200])
+        self.assertEqual(self.send("POST", ["http://billing/x"], body, timeout=LIMIT_SECONDS), [200])
         self.assertTrue(self.seen[0].body == body)
 
     def test_a_stalled_event_loop_blames_nobody(self) -> None:
@@ -230,11 +238,11 @@ class Httpx(LibraryCase):
         self.register("hanging")
 
         async def run() -> None:
-            async with sender(self.library, self.client, 0.5) as send:
+            async with sender(self.library, self.client, LIMIT_SECONDS) as send:
                 call = asyncio.ensure_future(send("POST", "http://billing/x", None, None))
                 while not (self.seen or call.done()):
                     await asyncio.sleep(0.001)
-                time.sleep(0.6)
+                time.sleep(LIMIT_SECONDS + 0.1)
                 self.assert_errors(list(await asyncio.gather(call, return_exceptions=True)), Exception)
 
         asyncio.run(run())

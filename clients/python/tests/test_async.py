@@ -13,9 +13,11 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 from support.fake_clock import FakeClock
 from support.records import record
 from support.scripted_server import INDEX, REGISTERED, Respond, ScriptedServer, refuse
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import ManifestClient, ServiceNotFoundError, UnavailableError
 from chora_manifest_client.member import Member
@@ -47,7 +49,8 @@ def serve():
 threading.Thread(target=serve).start()
 """
         variables = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
-        ended = subprocess.run([sys.executable, "-c", program], env=variables, capture_output=True, text=True, timeout=30)
+        command = [sys.executable, "-c", program]
+        ended = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
         if "can't create new thread" in ended.stderr:
             self.skipTest("this version of Python starts no threads after the end of the main thread")
         self.assertEqual(ended.stdout, "s-1\n", ended.stderr)
@@ -123,14 +126,14 @@ threading.Thread(target=serve).start()
         answers_may_come = threading.Event()
 
         def answer_later(_: Any) -> Respond:
-            answers_may_come.wait(10)
+            answers_may_come.wait(PATIENCE_SECONDS)
             return Respond(204)
 
         async def use(client: ManifestClient) -> None:
             loop = asyncio.get_running_loop()
             calls = [asyncio.ensure_future(client.heartbeat_async("s", f"s-{n}")) for n in range(40)]
             await asyncio.sleep(0)
-            await asyncio.wait_for(loop.run_in_executor(None, lambda: None), 5)
+            await asyncio.wait_for(loop.run_in_executor(None, lambda: None), PATIENCE_SECONDS)
             self.assertFalse(any(call.done() for call in calls))
             answers_may_come.set()
             await asyncio.gather(*calls)
@@ -138,19 +141,20 @@ threading.Thread(target=serve).start()
         self.assertEqual(len(self.run_with(use, answer_later).received), 40)
 
     def test_the_wait_for_a_thread_counts_for_the_timeout(self) -> None:
-        clock, all_sent, may_respond = FakeClock(), threading.Event(), threading.Event()
+        VirtualTime(self)
+        waited, all_sent, may_respond = FakeClock(), threading.Event(), threading.Event()
 
         def respond(_: Any) -> Respond:
             if len(server.received) == 16:
                 all_sent.set()
-            may_respond.wait(10)
+            may_respond.wait(PATIENCE_SECONDS)
             return Respond(204)
 
         async def main() -> None:
-            with ManifestClient(server.url, timeout=5.0, environment=clock.environment) as client:
+            with ManifestClient(server.url, timeout=5.0, environment=waited.environment) as client:
                 calls = [asyncio.ensure_future(client.heartbeat_async("s", f"s-{n}")) for n in range(18)]
-                await asyncio.get_running_loop().run_in_executor(None, all_sent.wait, 10)
-                clock.now += 5
+                await asyncio.get_running_loop().run_in_executor(None, all_sent.wait, PATIENCE_SECONDS)
+                waited.now += 5
                 may_respond.set()
                 results = await asyncio.gather(*calls, return_exceptions=True)
                 self.assertEqual([type(result) for result in results[16:]], [UnavailableError] * 2)
@@ -162,6 +166,7 @@ threading.Thread(target=serve).start()
 
     def test_the_wait_for_a_thread_counts_for_the_first_page_only(self) -> None:
         clock = FakeClock()
+        VirtualTime(self)
 
         def respond(_: Any) -> Respond:
             clock.now += 1.5

@@ -32,6 +32,9 @@ def ids_of(records: Iterable[ServiceRecord]) -> list[str]:
 
 class WithRegistry(unittest.TestCase):
     def setUp(self) -> None:
+        # Neither a regular sign of life nor a new connection may bring the news within the time that a test waits.
+        self.enterContext(mock.patch("chora_manifest_client.testing.watches.PROGRESS_SECONDS", 600))
+        self.enterContext(mock.patch("chora_manifest_client.event_stream.SILENCE_SECONDS", 600))
         self.registry = FakeRegistry(heartbeat_interval=10)
         self.addCleanup(self.registry.stop)
         self.stack = ExitStack()
@@ -54,7 +57,7 @@ class WithRegistry(unittest.TestCase):
         question = cache._instances_of("web", filters)
         if cache._key_of(question) in cache._views:
             view = cache._views[cache._key_of(question)]
-            self.registry.await_that(lambda: ids_of(cache._records_in(view, question)) == ids, 10)
+            self.registry.await_that(lambda: ids_of(cache._records_in(view, question)) == ids)
         self.assertEqual(ids_of(cache.get_instances("web", **filters)), ids)
 
     def choices_of(self, client: ManifestClient) -> list[Callable[[], ServiceRecord]]:

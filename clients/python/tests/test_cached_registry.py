@@ -13,6 +13,7 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS, await_that
 from support.fake_clock import FakeClock
 from support.fake_registry import FakeRegistry
 from support.forking import in_forked_child
@@ -151,6 +152,8 @@ class UpToDate(Base):
         self.assertEqual(len(self.registry.requests), 1)
 
     def test_one_watch_covers_all_services(self) -> None:
+        # The server notices the end of a watch only when it sends something.
+        self.enterContext(mock.patch("chora_manifest_client.testing.watches.PROGRESS_SECONDS", 0.5))
         threads = threading.active_count()
         names = [f"s-{n}" for n in range(40)]
         for name in names:
@@ -622,7 +625,7 @@ class Interrupted(Base):
             self.registry.await_that(lambda: last in {each["revision"] for each in cache.get_instances("s")})
             end.set()
             for thread in threads:
-                thread.join(20)
+                thread.join(PATIENCE_SECONDS)
         self.assertEqual(wrong, [])
         self.assertGreater(min(reads), 0)
 
@@ -727,8 +730,7 @@ class Limits(Base):
         def child() -> None:
             self.assertEqual(self.ids(), ["s-1"])
             [view] = self.cache._views.values()
-            while not view.is_live:
-                threading.Event().wait(0.01)
+            await_that(lambda: view.is_live)
             self.cache.close()
 
         self.assertEqual(in_forked_child(child), 0)

@@ -14,6 +14,7 @@ from unittest import mock
 from urllib.parse import urlsplit
 
 import support
+from patience import PATIENCE_SECONDS
 from support.forking import in_forked_child
 from support.healthy_traffic import Simulation
 
@@ -296,7 +297,7 @@ class Lookups(unittest.TestCase):
 
         def hanging(*_: Any) -> None:
             began.set()
-            released.wait(60)
+            released.wait(PATIENCE_SECONDS)
             released.set()
             raise UnavailableError("unavailable", "No member has responded.")
 
@@ -308,7 +309,7 @@ class Lookups(unittest.TestCase):
             with mock.patch.object(self.services._cache, "_requested", hanging):
                 with mock.patch("chora_manifest_client.by_name.rereading._WAIT_SECONDS", 0.05):
                     self.assertFalse(resumes(call))
-                self.assertTrue(began.wait(60))
+                self.assertTrue(began.wait(PATIENCE_SECONDS))
             self.assertFalse(released.is_set())
 
     def test_adapters_of_one_client_share_their_watch_and_their_pauses(self) -> None:

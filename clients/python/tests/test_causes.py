@@ -10,6 +10,7 @@ import unittest
 from typing import Any
 
 import support
+from patience import PATIENCE_SECONDS
 from support.events import change, event_text
 from support.fake_registry import FakeRegistry
 from support.scripted_server import Respond, ScriptedServer, Stream
@@ -135,7 +136,7 @@ async def serve():
 
     def test_a_program_reports_what_ended_it(self) -> None:
         enter = "client.registered(**arguments).__enter__()"
-        terminate = "with client.registered(**arguments): signal.raise_signal(signal.SIGTERM); time.sleep(30)"
+        terminate = "with client.registered(**arguments): signal.raise_signal(signal.SIGTERM); time.sleep(600)"
         cases = [
             (terminate, -signal.SIGTERM, "stopped by SIGTERM"),
             (f"signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))\n{terminate}", 143, "stopped by SIGTERM"),
@@ -146,7 +147,7 @@ async def serve():
         for program, code, reason in cases:
             with self.subTest(program):
                 command = [sys.executable, "-B", "-c", self.PRELUDE + program, str(support.PROJECT / "src"), self.registry.url]
-                self.assertEqual(subprocess.run(command, capture_output=True, timeout=60).returncode, code)
+                self.assertEqual(subprocess.run(command, capture_output=True, timeout=PATIENCE_SECONDS).returncode, code)
                 self.assertEqual(self.last_change(), ("deregistered", reason))
 
 

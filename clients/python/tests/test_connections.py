@@ -8,7 +8,6 @@ import http.client
 import os
 import socket
 import threading
-import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -16,7 +15,10 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS, await_that, in_time
+from support.forking import status_of_child
 from support.scripted_server import INDEX, HangUp, Respond, ScriptedServer, StaySilent
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import ManifestClient, ManifestError, UnavailableError, connections
 
@@ -122,10 +124,10 @@ class Connections(unittest.TestCase):
 
         def respond(request: Any) -> Any:
             if "/open/" in request.path:
-                all_open.wait(10)
+                all_open.wait(PATIENCE_SECONDS)
             return StaySilent() if request.connection in forgotten else Respond(200, [], INDEX)
 
-        client = self.start(respond, timeout=3.0, discover=False)
+        client = self.start(respond, timeout=3.0, discover=False, environment=VirtualTime(self).environment)
         with ThreadPoolExecutor(8) as threads:
             list(threads.map(client.get_instances, ["open"] * 8))
         forgotten.update(range(8))
@@ -147,30 +149,31 @@ class Connections(unittest.TestCase):
         self.assertEqual(self.used_connections(), [0, 1])
 
     def test_an_answer_may_take_longer_than_a_connection_may(self) -> None:
+        time = VirtualTime(self)
+
         def take_time(_: Any) -> Respond:
-            time.sleep(0.5)
+            time.advance(2 * connections.MAX_CONNECT_SECONDS)
             return Respond(200, [], INDEX)
 
-        client = self.start(take_time, retries=0, timeout=20.0)
-        with mock.patch.object(connections, "MAX_CONNECT_SECONDS", 0.2):
-            self.assertEqual(client.list_services(), [])
+        client = self.start(take_time, retries=0, timeout=20.0, environment=time.environment)
+        self.assertEqual(client.list_services(), [])
 
     def test_a_connection_that_is_in_use_when_the_client_closes_is_closed_after_use(self) -> None:
         asked, go_on = threading.Event(), threading.Event()
 
         def wait(_: Any) -> Respond:
             asked.set()
-            go_on.wait(10)
+            go_on.wait(PATIENCE_SECONDS)
             return Respond(204)
 
-        client = self.start(wait, timeout=20.0)
+        client = self.start(wait)
         thread = threading.Thread(target=client.heartbeat, args=("s", "s-1"))
         thread.start()
-        asked.wait(10)
+        asked.wait(PATIENCE_SECONDS)
         client.close()
         go_on.set()
         thread.join()
-        self.assertTrue(self.server.ended.wait(10), "the connection is still open")
+        self.assertTrue(self.server.ended.wait(PATIENCE_SECONDS), "the connection is still open")
 
     def test_a_node_that_trickles_cannot_hold_a_call_for_ever(self) -> None:
         end = threading.Event()
@@ -185,13 +188,11 @@ class Connections(unittest.TestCase):
                         connection.sendall(b" ")
 
         with socket.create_server(("127.0.0.1", 0)) as listener:
-            thread = threading.Thread(target=trickle, args=(listener,))
+            thread = threading.Thread(target=trickle, args=(listener,), daemon=True)
             thread.start()
-            began = time.monotonic()
             with ManifestClient(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.6, retries=0) as client:
-                with self.assertRaises(UnavailableError):
+                with in_time(), self.assertRaisesRegex(UnavailableError, "timed out"):
                     client.list_services()
-            self.assertLess(time.monotonic() - began, 5)
             end.set()
             thread.join()
 
@@ -244,10 +245,7 @@ class Connections(unittest.TestCase):
                     for server in (good, bad, silent):
                         server._stopped.set()
                         server.close_connections()
-                    deadline = time.monotonic() + 5
-                    while open_files() - before and time.monotonic() < deadline:
-                        time.sleep(0.01)
-                    self.assertEqual(open_files() - before, set())
+                    await_that(lambda: not open_files() - before, "all new sockets are closed")
 
     @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")
     def test_a_forked_child_does_not_talk_on_its_parents_connections(self) -> None:
@@ -279,15 +277,7 @@ class Connections(unittest.TestCase):
                 os._exit(1)
         release.set()
         holder.join()
-        deadline = time.monotonic() + 10
-        done, status = 0, -1
-        while not done and time.monotonic() < deadline:
-            done, status = os.waitpid(child, os.WNOHANG)
-            time.sleep(0.01)
-        if not done:
-            os.kill(child, 9)
-            os.waitpid(child, 0)
-        self.assertEqual((bool(done), status), (True, 0))
+        self.assertEqual(status_of_child(child), 0)
         client.heartbeat("s", "s-1")
         self.assertEqual(self.used_connections(), [0, 1, 1, 2, 0])
 

@@ -5,7 +5,6 @@ import contextlib
 import socket
 import sys
 import threading
-import time
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +13,9 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS, await_that, in_time
 from support.scripted_server import REGISTERED, HangUp, Respond, ScriptedServer
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     ManifestClient,
@@ -52,12 +53,11 @@ class Deadlines(unittest.TestCase):
                     connection.sendall(b"x")
 
         with listener_that(trickle) as url, ManifestClient(url, timeout=0.4, retries=0) as client:
-            began = time.monotonic()
-            with self.assertRaises(UnavailableError):
-                client.list_services()
-            took_seconds = time.monotonic() - began
-            end.set()
-        self.assertLess(took_seconds, 5)
+            try:
+                with in_time(), self.assertRaisesRegex(UnavailableError, "timed out"):
+                    client.list_services()
+            finally:
+                end.set()
 
     def test_a_name_server_that_is_silent_cannot_hold_a_call_for_ever(self) -> None:
         answer = threading.Event()
@@ -68,7 +68,7 @@ class Deadlines(unittest.TestCase):
             if flags & socket.AI_NUMERICHOST:
                 raise socket.gaierror(socket.EAI_NONAME, "not a number")
             lookups.append(host)
-            answer.wait(10)
+            answer.wait(PATIENCE_SECONDS)
             return really("127.0.0.1", port, *rest, **more)
 
         with ScriptedServer(Respond(204)) as server, mock.patch.object(socket, "getaddrinfo", look_up):
@@ -76,13 +76,15 @@ class Deadlines(unittest.TestCase):
                 for _ in range(2):
                     with self.assertRaisesRegex(UnavailableError, "slow.test"):
                         client.heartbeat("s", "s-1")
+                await_that(lambda: lookups)
                 self.assertEqual(lookups, ["slow.test"], "those who ask again wait for the same lookup")
                 answer.set()
-                patient = ManifestClient(f"http://slow.test:{server.port}", timeout=10)
+                patient = ManifestClient(f"http://slow.test:{server.port}")
                 patient.heartbeat("s", "s-1")
                 patient.close()
 
     def test_the_result_of_a_lookup_that_was_too_slow_for_its_call_serves_the_next_calls(self) -> None:
+        time = VirtualTime(self)
         results = threading.Semaphore(0)
         threads: list[threading.Thread] = []
         really = socket.getaddrinfo
@@ -91,22 +93,25 @@ class Deadlines(unittest.TestCase):
             if flags & socket.AI_NUMERICHOST:
                 raise socket.gaierror(socket.EAI_NONAME, "not a number")
             threads.append(threading.current_thread())
-            results.acquire(timeout=10)
+            results.acquire(timeout=PATIENCE_SECONDS)
             return really("127.0.0.1", port, *rest, **more)
 
         with ScriptedServer(Respond(204)) as server, mock.patch.object(socket, "getaddrinfo", look_up):
 
-            def beat(timeout: float) -> None:
-                with ManifestClient(f"http://late.test:{server.port}", timeout=timeout, retries=0) as client:
+            def beat() -> None:
+                with ManifestClient(f"http://late.test:{server.port}", retries=0, environment=time.environment) as client:
                     client.heartbeat("s", "s-1")
 
-            self.assertRaises(UnavailableError, beat, 0.2)
+            time.skip_waits_of()
+            self.assertRaises(UnavailableError, beat)
+            time.skip_waits_of(lambda _: False)
             results.release()
+            await_that(lambda: threads)
             threads[0].join()
-            beat(5)
+            beat()
             results.release()
-            with mock.patch.object(sockets, "LATE_RESULT_SECONDS", 0.0):
-                beat(5)
+            time.advance(sockets.LATE_RESULT_SECONDS)
+            beat()
             self.assertEqual(len(threads), 2, "an old result is not used")
 
     def test_a_name_that_cannot_be_looked_up_is_named(self) -> None:
@@ -129,6 +134,16 @@ class Deadlines(unittest.TestCase):
             client.close()
 
     def test_an_address_that_does_not_answer_leaves_time_for_the_next(self) -> None:
+        time, connect = VirtualTime(self), socket.socket.connect
+
+        def connect_on_virtual_time(stream: socket.socket, address: Any) -> None:
+            try:
+                connect(stream, address)
+            except TimeoutError:
+                time.advance(stream.gettimeout() or 0)
+                raise
+
+        self.enterContext(mock.patch.object(socket.socket, "connect", connect_on_virtual_time))
         with ScriptedServer(Respond(204)) as server, contextlib.ExitStack() as stack:
             # A listener whose backlog is full does not answer: it neither accepts nor refuses.
             full = stack.enter_context(socket.socket())
@@ -142,7 +157,8 @@ class Deadlines(unittest.TestCase):
                 (socket.AF_INET, socket.SOCK_STREAM, 6, "", (host, server.port)) for host in ("127.0.0.2", "127.0.0.1")
             ]
             with mock.patch.object(socket, "getaddrinfo", lambda *_, **__: both):
-                with ManifestClient(f"http://two.test:{server.port}", timeout=1.0, retries=0) as client:
+                url = f"http://two.test:{server.port}"
+                with ManifestClient(url, timeout=1.0, retries=0, environment=time.environment) as client:
                     client.heartbeat("s", "s-1")
 
     def test_an_address_of_a_family_that_the_system_lacks_is_skipped(self) -> None:
@@ -217,10 +233,10 @@ class SignalHandlers(unittest.TestCase):
         record = {"id": "s-1", "name": "s", "status": "up"}
         responses = {"GET": Respond(200, record), "POST": REGISTERED}
         with ScriptedServer(lambda request: responses.get(request.method, Respond(204))) as server:
-            with ManifestClient(server.url, timeout=20) as client:
+            with ManifestClient(server.url) as client:
                 thread = threading.Thread(target=run, args=(client,), daemon=True)
                 thread.start()
-                self.assertTrue(finished.wait(30), "the handler waits for the call that it interrupted")
+                self.assertTrue(finished.wait(PATIENCE_SECONDS), "the handler waits for the call that it interrupted")
         self.assertEqual(problems, [])
         self.assertGreater(lines, 100)
 

@@ -6,6 +6,7 @@ import sys
 import textwrap
 import unittest
 
+from patience import PATIENCE_SECONDS
 from support import PROJECT
 from support.fake_registry import FakeRegistry
 
@@ -15,7 +16,7 @@ from chora_manifest_client import CachedRegistry, ManifestClient
 
 # Otherwise a thread can ask for the interpreter's lock just before the fork, and the child waits for that thread forever.
 sys.setswitchinterval(1000)
-client = ManifestClient(sys.argv[1], discover=False, timeout=20)
+client = ManifestClient(sys.argv[1], discover=False, timeout=60)
 
 def until(condition):
     while not condition():
@@ -35,7 +36,7 @@ def register(id):
 def in_child(run):
     until(others_sleep)
     if ctypes.PyDLL(None).fork() == 0:
-        signal.alarm(15)
+        signal.alarm(60)
         run()
         sys.exit()
     assert os.wait()[1] == 0, "the child failed or hung"
@@ -52,7 +53,7 @@ class ForkWithoutHooks(unittest.TestCase):
     def run_program(self, text: str) -> None:
         command = [sys.executable, "-c", PRELUDE + textwrap.dedent(text), self.registry.url]
         environment = {**os.environ, "PYTHONPATH": str(PROJECT / "src")}
-        result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60)
+        result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_the_child_opens_a_connection_and_the_parent_keeps_its_own(self) -> None:

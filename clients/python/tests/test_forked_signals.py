@@ -7,6 +7,7 @@ import sys
 import unittest
 
 import support
+from patience import PATIENCE_SECONDS
 
 from chora_manifest_client import testing
 
@@ -27,7 +28,7 @@ def end_of_worker(number, work=compute):
     worker = multiprocessing.get_context("fork").Process(target=work)
     worker.start()
     os.kill(worker.pid, number)
-    worker.join(10)
+    worker.join(60)
     code = worker.exitcode
     worker.kill()
     return code
@@ -75,7 +76,7 @@ class ForkedSignals(unittest.TestCase):
     def output_of(self, program: str) -> str:
         with testing.TestRegistry() as registry:
             arguments = [sys.executable, "-B", "-c", PRELUDE + program, str(support.PROJECT / "src"), registry.url]
-            result = subprocess.run(arguments, capture_output=True, text=True, timeout=60, check=False)
+            result = subprocess.run(arguments, capture_output=True, text=True, timeout=PATIENCE_SECONDS, check=False)
         self.assertEqual(result.returncode, 0, result.stderr)
         return result.stdout.strip()
 

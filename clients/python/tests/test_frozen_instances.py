@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 from unittest import mock
 
+from patience import PATIENCE_SECONDS
 from support.http_libraries import Send, sender
 from support.library_case import LibraryCase, with_other_libraries
 
@@ -16,7 +17,6 @@ from chora_manifest_client.by_name import waits
 from chora_manifest_client.by_name.called_services import CalledServices
 
 FROM_HOLDING, FROM_OTHER = 200, 203
-PATIENCE_SECONDS = 30
 
 
 class Instance(BaseHTTPRequestHandler):

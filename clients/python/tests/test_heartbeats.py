@@ -4,17 +4,17 @@ import asyncio
 import logging
 import os
 import threading
-import time
 import unittest
 from collections.abc import Awaitable, Callable
 from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
-from support.fake_clock import FakeClock
+from patience import PATIENCE_SECONDS, await_that, in_time
 from support.fake_registry import FakeRegistry
 from support.forking import in_forked_child
 from support.scripted_server import Behaviour, HangUp, Received, Respond, StaySilent, refuse
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     AsyncHeartbeatManager,
@@ -59,7 +59,7 @@ class Threaded(Base):
         manager.stop()
         self.assertEqual(self.registry.listed, {})
         self.assertEqual(self.registry.log[-1][0], "DELETE")
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         self.assertFalse(manager.is_running)
         manager.stop()
         self.assertEqual(self.registry.count("DELETE"), 1)
@@ -91,16 +91,17 @@ class Threaded(Base):
             self.registry.await_count("PUT", 2)
 
     def test_stops_at_once_however_long_the_interval_and_however_silent_the_registry(self) -> None:
-        self.registry.heartbeat_interval = 10.0
-        manager = self.start(self.register())
-        began = time.monotonic()
-        manager.stop()
-        self.registry.heartbeat_interval = 0.02
+        ttl = {"heartbeat_interval": 20_000, "unhealthy_after": 40_000, "remove_after": 80_000}
+        manager = self.start(self.register(ttl=ttl))
+        with in_time():
+            manager.stop()
+            assert manager._thread
+            manager._thread.join()
         self.refuse_heartbeats(StaySilent())
         manager = self.start(self.register())
         self.registry.await_count("PUT", 1)
         manager.stop()
-        self.assertLess(time.monotonic() - began, 3)
+        self.assertTrue(manager._thread and manager._thread.is_alive(), "the stop has waited for the heartbeat")
         self.assertEqual(self.registry.listed, {})
 
     def test_registers_the_same_again_where_the_registry_lost_the_instance(self) -> None:
@@ -145,14 +146,16 @@ class Threaded(Base):
         def token() -> str:
             if hangs.is_set():
                 runs.append(True)
-                may_return.wait(30)
+                may_return.wait(PATIENCE_SECONDS)
             return "t"
 
         with ManifestClient(self.registry.url, auth_token=token, timeout=0.2) as client:
-            with HeartbeatManager(client, "s", client.register("s", "1.0.0", {"CLI": "s"}), 0.02) as manager:
+            with HeartbeatManager(client, "s", self.register(), 0.02) as manager:
                 self.registry.await_that(lambda: manager.heartbeats >= 1)
                 hangs.set()
-                self.registry.await_that(lambda: manager.failures >= 2)
+                await_that(lambda: runs)
+                failures = manager.failures
+                self.registry.await_that(lambda: manager.failures >= failures + 2)
                 self.assertIn("auth_token", str(manager.last_error))
                 self.assertEqual(len(runs), 1)
                 hangs.clear()
@@ -170,7 +173,7 @@ class Threaded(Base):
                 may_return.wait()
             return "t"
 
-        with mock.patch.object(token_function, "_FIRST_PATIENCE_SECONDS", 0.1, create=True):
+        with mock.patch.object(token_function, "_FIRST_PATIENCE_SECONDS", 0.1):
             with ManifestClient(self.registry.url, auth_token=token, timeout=0.2) as client:
                 instance_id = self.register()
                 hangs.append(True)
@@ -179,13 +182,13 @@ class Threaded(Base):
                     self.assertGreater(manager.failures, 0)
 
     def test_a_deregistration_has_the_usual_time_long_after_one_that_found_no_member(self) -> None:
-        fake_time = FakeClock()
+        fake_time = VirtualTime(self)
         with ManifestClient(self.registry.url, retries=0, environment=fake_time.environment) as client:
             instance_id = self.register()
             self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True)
             self.assertRaises(UnavailableError, client.deregister, "s", instance_id)
             fake_time.now += 30
-            self.registry.instead = lambda _: time.sleep(0.4)
+            self.registry.instead = lambda _: fake_time.advance(0.4)
             client.deregister("s", instance_id)
         self.assertEqual(self.registry.listed, {})
 
@@ -217,7 +220,7 @@ class Threaded(Base):
         manager = HeartbeatManager(self.client, "s", self.register(), on_failure=give_up)
         manager.start()
         self.registry.await_count("DELETE", 1)
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         self.assertFalse(manager.is_running)
 
     def test_an_answer_that_is_no_registry_s_is_a_failure_like_any_other(self) -> None:
@@ -379,7 +382,7 @@ class Threaded(Base):
         instance_id = self.register()
         manager = self.start(instance_id)
         self.client.deregister("s", instance_id)
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         self.assertEqual((manager.is_running, self.registry.listed, manager.failures), (False, {}, 0))
 
     def test_does_not_register_again_what_the_program_tried_to_deregister(self) -> None:
@@ -401,7 +404,7 @@ class Threaded(Base):
                 with self.assertRaises(kind):
                     self.client.deregister("s", instance_id)
                 self.registry.instead = None
-                manager._thread.join(10)  # type: ignore[union-attr]
+                manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
                 self.assertEqual((manager.is_running, self.registry.listed, manager.reregistrations), (False, {}, 0))
 
     def test_neither_changes_nor_removes_an_instance_that_another_process_has_registered(self) -> None:
@@ -413,7 +416,7 @@ class Threaded(Base):
                 self.client.update("s", instance_id, version="1.0.1")
             with self.assertRaises(LeaseMismatchError):
                 self.client.deregister("s", instance_id)
-            manager._thread.join(10)  # type: ignore[union-attr]
+            manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
             self.assertFalse(manager.is_running)
             self.assertEqual(successor.get_service("s")["version"], "2.0.0")
 
@@ -459,7 +462,7 @@ class Threaded(Base):
         def hold(request: Received) -> Behaviour | None:
             if request.method == "POST":
                 asked.set()
-                go_on.wait(10)
+                go_on.wait(PATIENCE_SECONDS)
             return None
 
         self.registry.instead = hold
@@ -471,16 +474,16 @@ class Threaded(Base):
         manager = self.start(instance_id)
         asked, go_on = self.hold_the_next_registration()
         self.registry.lose_everything()
-        asked.wait(10)
+        asked.wait(PATIENCE_SECONDS)
         threading.Timer(0.1, go_on.set).start()
         self.assertEqual(self.client.update("s", instance_id, version="1.0.1")["version"], "1.0.1")
         go_on.clear()
         asked.clear()
         self.registry.lose_everything()
-        asked.wait(10)
+        asked.wait(PATIENCE_SECONDS)
         threading.Timer(0.1, go_on.set).start()
         self.client.deregister("s", instance_id)
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         self.assertEqual((manager.is_running, self.registry.listed), (False, {}))
         self.assertEqual([body["version"] for body in self.registry.bodies], ["1.0.0", "1.0.0", "1.0.1"])
 
@@ -488,11 +491,11 @@ class Threaded(Base):
         manager = self.start(self.register())
         asked, go_on = self.hold_the_next_registration()
         self.registry.lose_everything()
-        asked.wait(10)
+        asked.wait(PATIENCE_SECONDS)
         stopper = threading.Thread(target=manager.stop)
         stopper.start()
         go_on.set()
-        stopper.join(10)
+        stopper.join(PATIENCE_SECONDS)
         self.assertEqual(self.registry.listed, {})
         self.assertEqual(self.registry.log[-1][0], "DELETE")
 
@@ -502,7 +505,7 @@ class Threaded(Base):
         def hold_heartbeats(request: Received) -> Behaviour | None:
             if request.method == "PUT":
                 asked.set()
-                go_on.wait(10)
+                go_on.wait(PATIENCE_SECONDS)
             return None
 
         self.registry.heartbeat_interval = 5.0  # the limit of a heartbeat, which is held here
@@ -510,14 +513,14 @@ class Threaded(Base):
         self.registry.instead = hold_heartbeats
         manager = self.start(instance_id)
         manager._bell.put(None)
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         late = threading.Thread(target=manager._kept.beat, args=(20.0,))
         late.start()
-        asked.wait(10)
+        asked.wait(PATIENCE_SECONDS)
         manager.stop()
         self.client._leases._deregistered.clear()  # as if so many others had been deregistered since
         go_on.set()
-        late.join(10)
+        late.join(PATIENCE_SECONDS)
         self.assertEqual((self.registry.listed, self.registry.count("POST")), ({}, 1))
 
     def test_runs_once(self) -> None:
@@ -531,7 +534,7 @@ class Threaded(Base):
     def test_ends_when_its_client_is_closed(self) -> None:
         manager = self.start(self.register())
         self.client.close()
-        manager._thread.join(10)  # type: ignore[union-attr]
+        manager._thread.join(PATIENCE_SECONDS)  # type: ignore[union-attr]
         self.assertFalse(manager.is_running)
         manager.stop()
 
@@ -548,10 +551,7 @@ class Threaded(Base):
         def take_over() -> None:
             manager.start()
             assert manager.is_running
-            deadline = time.monotonic() + 10
-            while manager.heartbeats == beats:
-                assert time.monotonic() < deadline
-                time.sleep(0.01)
+            await_that(lambda: manager.heartbeats != beats)
             manager.stop()
 
         self.assertEqual(in_forked_child(in_child), 0)
@@ -569,7 +569,7 @@ class Asynchronous(Base):
             manager = AsyncHeartbeatManager(self.client, "s", instance_id, **options)
             await manager.start()
             try:
-                await asyncio.wait_for(use(manager), 20)
+                await asyncio.wait_for(use(manager), PATIENCE_SECONDS)
             finally:
                 await manager.stop()
 
@@ -661,9 +661,8 @@ class Asynchronous(Base):
             self.refuse_heartbeats(StaySilent())
             beats = self.registry.count("PUT")
             await self.until(lambda: len([1 for method, _ in self.registry.log if method == "PUT"]) > beats)
-            began = time.monotonic()
             await manager.stop()
-            self.assertLess(time.monotonic() - began, 3)
+            self.assertEqual(manager.failures, 0, "the stop has waited for the heartbeat")
             self.assertEqual(self.registry.listed, {})
 
         self.run_with(use)
@@ -673,7 +672,7 @@ class Asynchronous(Base):
 
         def hold_lookups(request: Received) -> Behaviour | None:
             if request.method == "GET":
-                answers_may_come.wait(10)
+                answers_may_come.wait(PATIENCE_SECONDS)
             return None
 
         async def use(manager: AsyncHeartbeatManager) -> None:

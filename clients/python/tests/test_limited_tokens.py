@@ -4,6 +4,7 @@ import queue
 import unittest
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 from support.fake_registry import FakeRegistry
 from support.scripted_server import refuse
 
@@ -30,7 +31,7 @@ class LimitedTokens(unittest.TestCase):
         manager = HeartbeatManager(self.client, "s", instance_id, 0.01, on_failure=lambda error, _: errors.put(error))
         with self.assertLogs("chora_manifest_client") as logs, manager:
             for _ in range(3):
-                self.assertIsInstance(errors.get(timeout=30), ForbiddenError)
+                self.assertIsInstance(errors.get(timeout=PATIENCE_SECONDS), ForbiddenError)
             self.registry.instead = None
             self.registry.await_that(lambda: manager.heartbeats > 0)
         self.assertEqual([record.levelname for record in logs.records[:3]], ["WARNING", "WARNING", "ERROR"])

@@ -5,16 +5,18 @@ import os
 import subprocess
 import sys
 import threading
-import time
 import unittest
 from collections.abc import Callable
 from typing import Any, cast
+from unittest import mock
 
 import support
+from patience import PATIENCE_SECONDS, await_that
 from support.fake_registry import FakeRegistry
 from support.forking import in_forked_child
-from support.lock_cases import INTERFACES, SOON_SECONDS, Base, Work, soon
+from support.lock_cases import INTERFACES, LEASE_SECONDS, Base, Work
 from support.scripted_server import Behaviour, Received, ScriptedServer, StaySilent, refuse, unused_url
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     HeartbeatManager,
@@ -24,8 +26,8 @@ from chora_manifest_client import (
     Term,
     UnavailableError,
     ValidationError,
+    clock,
 )
-from chora_manifest_client.environment import Environment
 from chora_manifest_client.locks.grant import Grant
 from chora_manifest_client.testing import TestRegistry
 
@@ -38,19 +40,19 @@ class AtTheTestRegistry(Base.LockCases):
         super().setUp()
 
     def test_a_waiting_claim_that_has_ended_claims_again(self) -> None:
-        holder = self.client().lock(self.name, ttl=600).acquire()
-        waiter = self.client().lock(self.name, ttl=60, owner="b")
+        holder = self.client().lock(self.name, ttl=2 * LEASE_SECONDS).acquire()
+        waiter = self.client().lock(self.name, ttl=LEASE_SECONDS, owner="b")
         threading.Thread(target=waiter.acquire, daemon=True).start()
-        soon(self.waiting)
-        self.registry.advance(61)
-        soon(self.waiting)
+        await_that(self.waiting)
+        self.registry.advance(LEASE_SECONDS + 1)
+        await_that(self.waiting)
         holder.release()
-        soon(lambda: waiter.held)
+        await_that(lambda: waiter.held)
 
     def test_a_holder_learns_that_its_lease_has_ended(self) -> None:
-        with self.assertRaisesRegex(LockLostError, "lease has ended"), self.operator.lock(self.name, ttl=60) as lock:
-            self.registry.advance(61)
-            soon(lambda: not lock.held)
+        with self.assertRaisesRegex(LockLostError, "lease has ended"), self.operator.lock(self.name, ttl=LEASE_SECONDS) as lock:
+            self.registry.advance(LEASE_SECONDS + 1)
+            await_that(lambda: not lock.held)
 
     def test_an_outage_does_not_count_against_a_claim(self) -> None:
         self.operator.lock(self.name, ttl=30).acquire()
@@ -59,18 +61,19 @@ class AtTheTestRegistry(Base.LockCases):
         self.assertEqual(len(self.client().list_locks()), 1)
 
     def test_a_handover_that_is_not_confirmed_ends_after_unhealthy_after(self) -> None:
-        for label, seconds in (("a", 20), ("b", 50)):
-            more: Any = {"candidate": True, "confirms_handover": True, "ttl": {"unhealthy_after": seconds}}
+        ttl = {"remove_after": 1_200}
+        for label, seconds in (("a", 200), ("b", 500)):
+            more: Any = {"candidate": True, "confirms_handover": True, "ttl": {**ttl, "unhealthy_after": seconds}}
             self.operator.register(self.name, "1.0.0", INTERFACES, instance_id=label, **more)
         self.operator.set_maintenance(self.name, "a", draining=True)
         self.assertEqual(self.leaders(), [])
-        self.registry.advance(21)
+        self.registry.advance(201)
         self.assertEqual(self.leaders(), ["b"])
 
     def test_an_exception_of_the_block_is_not_replaced_by_the_loss(self) -> None:
-        with self.assertRaises(KeyError), self.operator.lock(self.name) as lock:
+        with self.assertRaises(KeyError), self.operator.lock(self.name, ttl=LEASE_SECONDS) as lock:
             self.operator.revoke_lock(self.name)
-            soon(lambda: not lock.held)
+            await_that(lambda: not lock.held)
             raise KeyError()
 
     def test_closing_ends_a_wait(self) -> None:
@@ -78,23 +81,23 @@ class AtTheTestRegistry(Base.LockCases):
         client = self.client()
 
         def close_when_waiting() -> None:
-            soon(self.waiting)
+            await_that(self.waiting)
             client.close()
 
         threading.Thread(target=close_when_waiting).start()
         with self.assertRaisesRegex(ManifestError, "client_closed"), client.lock(self.name):
             self.fail("the lock is taken")
-        soon(lambda: not self.waiting())
+        await_that(lambda: not self.waiting())
 
     def test_a_program_that_ends_releases(self) -> None:
         program = f"from chora_manifest_client import *; ManifestClient({self.urls}).lock('job').acquire()"
-        subprocess.run([sys.executable, "-c", program], check=True, cwd=support.PROJECT / "src", timeout=30)
+        subprocess.run([sys.executable, "-c", program], check=True, cwd=support.PROJECT / "src", timeout=PATIENCE_SECONDS)
         self.assertEqual(self.operator.list_locks(), [])
 
     @unittest.skipUnless(hasattr(os, "fork"), "needs fork")
     def test_a_forked_child_neither_holds_nor_releases(self) -> None:
         leader = self.candidate("a", lead=Work("a", self.log))
-        soon(lambda: leader.is_leader)
+        await_that(lambda: leader.is_leader)
 
         def child() -> None:
             assert not lock.held and not leader.is_leader and not leader.resign()
@@ -110,7 +113,7 @@ class AtTheTestRegistry(Base.LockCases):
             task: Any = asyncio.current_task()
             async with self.operator.lock_async(self.name, on_lost=lambda _: task.cancel()):
                 await self.operator.revoke_lock_async(self.name)
-                await asyncio.sleep(30)
+                await asyncio.sleep(PATIENCE_SECONDS)
 
         self.assertRaises(asyncio.CancelledError, asyncio.run, hold())
 
@@ -121,12 +124,12 @@ class AtTheTestRegistry(Base.LockCases):
         with self.assertLogs("chora_manifest_client", "ERROR"):
             self.candidate("a", lead=fail)
             second = self.candidate("b")
-            soon(lambda: second.is_leader)
+            await_that(lambda: second.is_leader)
 
     def test_an_instance_stays_the_leader_after_its_lead_has_returned(self) -> None:
         terms: list[Term] = []
         self.candidate("a", lead=terms.append)
-        soon(lambda: terms)
+        await_that(lambda: terms)
         self.candidate("b")
         self.assertEqual((self.leaders(), [term.held for term in terms]), (["a"], [True]))
 
@@ -163,7 +166,7 @@ class AtTheTestRegistry(Base.LockCases):
 
         async def main() -> None:
             async with self.operator.registered_async(self.name, "1.0.0", INTERFACES, candidate=True, lead=lead):
-                await asyncio.to_thread(soon, lambda: results)
+                await asyncio.to_thread(await_that, lambda: results)
 
         asyncio.run(main())
         self.assertEqual(results, [False])
@@ -172,15 +175,15 @@ class AtTheTestRegistry(Base.LockCases):
         may_step_down = threading.Event()
 
         def lead(term: Term) -> None:
-            may_step_down.wait(30)
+            may_step_down.wait(PATIENCE_SECONDS)
             step_down(first, term)
             self.log.append(f"held: {term.held}, leaders: {self.leaders()}")
 
         first = self.candidate("a", lead=lead)
-        soon(lambda: first.is_leader)
+        await_that(lambda: first.is_leader)
         self.candidate("b", lead=Work("b", self.log))
         may_step_down.set()
-        soon(lambda: len(self.log) == 2)
+        await_that(lambda: len(self.log) == 2)
         self.assertEqual(self.log, ["held: False, leaders: ['a']", "b begins"])
 
     def test_a_stop_inside_lead_hands_over_after_lead(self) -> None:
@@ -207,10 +210,10 @@ class AtTheTestRegistry(Base.LockCases):
         async def main() -> None:
             client = self.client()
             async with client.registered_async(self.name, "1.0.0", INTERFACES, instance_id="a", candidate=True, lead=lead):
-                await asyncio.to_thread(soon, lambda: self.log)
+                await asyncio.to_thread(await_that, lambda: self.log)
                 self.candidate("b", lead=Work("b", self.log))
                 client.deregister(self.name, "a")
-                await asyncio.to_thread(soon, lambda: len(self.log) == 3)
+                await asyncio.to_thread(await_that, lambda: len(self.log) == 3)
 
         asyncio.run(main())
         self.assertEqual(self.log, ["a begins", "leaders: ['a']", "b begins"])
@@ -231,74 +234,82 @@ class Deadline(unittest.TestCase):
 
 class WithFailingMembers(unittest.TestCase):
     def setUp(self) -> None:
+        self.time = VirtualTime(self)
         self.registry = FakeRegistry(heartbeat_interval=10)
         self.addCleanup(self.registry.stop)
-        self.skipped_seconds = 0.0
+        # The leases of the registry follow the time of day.
+        self.enterContext(mock.patch.object(clock, "now", lambda: 1e9 + self.time.now))
 
     def client(self, *more_urls: str) -> ManifestClient:
-        # With this chance, the client tries the members in the given order.
-        environment = Environment(monotonic=lambda: time.monotonic() + self.skipped_seconds, random=lambda: 0.999)
-        client = ManifestClient([self.registry.url, *more_urls], environment=environment)
+        client = ManifestClient([self.registry.url, *more_urls], timeout=600, environment=self.time.environment)
         self.addCleanup(client.close)
         return client
 
     def test_a_holder_counts_from_the_time_at_which_it_sent_the_request(self) -> None:
         def delay(request: Received) -> None:
-            self.skipped_seconds = max(self.skipped_seconds, 20)
+            self.time.now = max(self.time.now, 20)
 
-        client = self.client()
-        client._calls.timeout_seconds = 600
         self.registry.instead = delay
-        lock = client.lock("job", ttl=100).acquire()
-        self.registry.instead = lambda _: StaySilent()
-        self.skipped_seconds = 75
+        lock = self.client().lock("job", ttl=100).acquire()
+        self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True, retry_after="600")
+        self.time.now = 75
         self.assertTrue(lock.held)
-        self.skipped_seconds = 80
+        self.time.now = 80
         self.assertFalse(lock.held)
         self.registry.instead = None
 
     def test_a_paused_leader_knows_at_once_that_its_term_is_over_and_leads_again_after_a_heartbeat(self) -> None:
         log: list[str] = []
         with self.client().registered("job", "1.0.0", INTERFACES, candidate=True, lead=Work("a", log)) as instance:
-            soon(lambda: log)
+            await_that(lambda: log)
             self.registry.instead = lambda _: refuse(503, "service_unavailable")
-            self.skipped_seconds = 24
+            self.time.now = 24
             self.assertFalse(instance.is_leader)
             self.registry.instead = None
-            soon(lambda: len(log) == 4)
+            await_that(lambda: len(log) == 4)
             self.assertEqual(log, ["a begins", "a is told", "a ends", "a begins"])
 
-    def test_renewals_move_to_another_member_in_time_and_a_holder_without_members_gives_up_first(self) -> None:
-        renewed: list[str] = []
-        is_down = threading.Event()
+    def assert_renews_elsewhere_and_then_gives_up(self, hold: Callable[[ManifestClient], Callable[[], bool]]) -> None:
+        """``hold`` gets a grant with a lease of 2 s, and returns a function that says whether the grant holds."""
+        held_at_renewals: list[bool] = []
+
+        def is_renewal(request: Received) -> bool:
+            return request.method == "PUT" and "/heartbeat" in request.path
 
         def respond(request: Received) -> Behaviour:
-            if is_down.is_set():
-                return StaySilent()
-            renewed.append(request.path.split("/")[2] if request.path.endswith("/heartbeat") else "")
+            if is_renewal(request):
+                if len(held_at_renewals) == 2:
+                    return StaySilent()
+                held_at_renewals.append(is_held())
             return self.registry.api.respond(request.method, request.path, request.headers, request.body)
 
-        def hang(request: Received) -> Behaviour | None:
-            return StaySilent()
+        other = self.enterContext(ScriptedServer(respond))
+        is_held = hold(self.client(other.url))
+        self.registry.instead = lambda request: StaySilent() if is_renewal(request) else None
+        self.time.skip_waits_of(lambda thread: thread.name.startswith(("lock-job", "heartbeat-")) and is_held())
+        await_that(lambda: not is_held())
+        self.assertEqual(held_at_renewals, [True, True])
 
-        with ScriptedServer(respond) as other:
-            lock = self.client(other.url).lock("job", ttl=2).acquire()
+    def test_the_renewals_of_a_lock_move_to_another_member_in_time_and_a_holder_without_members_gives_up(self) -> None:
+        def hold(client: ManifestClient) -> Callable[[], bool]:
+            lock = client.lock("job", ttl=2).acquire()
+            return lambda: lock.held
+
+        self.assert_renews_elsewhere_and_then_gives_up(hold)
+
+    def test_the_renewals_of_a_term_move_to_another_member_in_time_and_a_leader_without_members_gives_up(self) -> None:
+        def hold(client: ManifestClient) -> Callable[[], bool]:
             ttl = {"heartbeat_interval": 1.9, "unhealthy_after": 2}
-            log: list[str] = []
-            block = self.client(other.url).registered("job", "1.0.0", INTERFACES, ttl=ttl, candidate=True, lead=Work("a", log))
-            with block as leader:
-                soon(lambda: log)
-                self.registry.instead = hang
-                soon(lambda: renewed.count("locks") >= 2 and renewed.count("services") >= 2)
-                self.assertEqual((lock.held, log), (True, ["a begins"]))
-                is_down.set()
-                soon(lambda: not lock.held and not leader.is_leader)
-                is_down.clear()
-                self.registry.instead = None
+            terms: list[Term] = []
+            self.enterContext(client.registered("job", "1.0.0", INTERFACES, ttl=ttl, candidate=True, lead=terms.append))
+            await_that(lambda: terms)
+            return lambda: terms[0].held
+
+        self.assert_renews_elsewhere_and_then_gives_up(hold)
 
     def test_a_first_request_without_members_fails_like_any_other_call(self) -> None:
         async def acquire(wait: float | None) -> None:
-            await asyncio.wait_for(client.lock_async("job", wait=wait).acquire(), SOON_SECONDS)
+            await asyncio.wait_for(client.lock_async("job", wait=wait).acquire(), PATIENCE_SECONDS)
 
         with ManifestClient(unused_url(), retries=0, timeout=0.2) as client:
             for wait in (None, 600, 0):

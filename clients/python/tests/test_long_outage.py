@@ -12,6 +12,7 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 from support.records import record
 from support.scripted_server import Behaviour, Received, refuse
 from test_cached_registry import UNAVAILABLE, Base
@@ -260,7 +261,7 @@ class CallsByName(Base):
     def setUp(self) -> None:
         super().setUp()
         environment = replace(self.time.environment, in_background=Environment().in_background)
-        self.client = ManifestClient(self.registry.url, retries=0, timeout=60, environment=environment)
+        self.client = ManifestClient(self.registry.url, retries=0, environment=environment)
         self.addCleanup(self.client.close)
         self.cache = CachedRegistry(self.client)
         self.addCleanup(self.cache.close)
@@ -275,7 +276,7 @@ class CallsByName(Base):
         return self.services.begin("http", "s", "/", "", "GET", {}).target.host
 
     def wait_long(self) -> None:
-        patch = mock.patch.object(called_services, "_REFRESH_SECONDS", 30)
+        patch = mock.patch.object(called_services, "_REFRESH_SECONDS", PATIENCE_SECONDS)
         patch.start()
         self.addCleanup(patch.stop)
 
@@ -293,7 +294,7 @@ class CallsByName(Base):
         self.addCleanup(released.set)
 
         def hang(_: Received) -> Behaviour | None:
-            released.wait(10)
+            released.wait(PATIENCE_SECONDS)
             responded.set()
             return None
 

@@ -4,7 +4,6 @@ import asyncio
 import os
 import signal
 import socket
-import time
 import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -13,6 +12,7 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import await_that
 
 from chora_manifest_client import ManifestClient, UnavailableError, testing
 from chora_manifest_client.serve import definition, moving, port_block
@@ -20,14 +20,6 @@ from chora_manifest_client.serve.definition import Definition
 from chora_manifest_client.serve.own_host import has_address
 
 OLD, NEW = "198.51.100.2", "198.51.100.3"
-
-
-def wait_until(condition: Callable[[], object]) -> None:
-    until = time.monotonic() + 30
-    while not condition():
-        if time.monotonic() > until:
-            raise TimeoutError
-        time.sleep(0.01)
 
 
 class Moving(unittest.TestCase):
@@ -51,7 +43,7 @@ class Moving(unittest.TestCase):
 
     def after_some_looks(self) -> str:
         self.has_address.reset_mock()
-        wait_until(lambda: self.has_address.call_count > 3)
+        await_that(lambda: self.has_address.call_count > 3)
         return str(self.record()["interfaces"]["REST"])
 
     @mock.patch.dict(os.environ, SERVER_SOFTWARE="gunicorn/23.0.0")
@@ -69,7 +61,7 @@ class Moving(unittest.TestCase):
                 self.assertIn(OLD, self.after_some_looks())
                 self.found.return_value, self.found.side_effect = NEW, None
                 address = f"{NEW}:{server.server_port}"
-                wait_until(lambda: self.record()["interfaces"] == {"REST": f"http://{address}", "gRPC": f"{OLD}:1"})
+                await_that(lambda: self.record()["interfaces"] == {"REST": f"http://{address}", "gRPC": f"{OLD}:1"})
                 self.assertEqual(self.record()["lease_id"], before["lease_id"])
                 name = f"{socket.gethostname()}/{os.getppid()}/{address}"
                 self.assertEqual(self.record()["metadata"]["manifest_server"], name)
@@ -96,7 +88,7 @@ class Moving(unittest.TestCase):
 
         def change() -> None:
             self.found.return_value, self.has_address.return_value = NEW, False
-            wait_until(lambda: self.found.return_value == OLD)
+            await_that(lambda: self.found.return_value == OLD)
             self.assertIn(OLD, self.after_some_looks())
 
         self.patch(moving, "_ask_member", restore_tunnel)
@@ -107,9 +99,9 @@ class Moving(unittest.TestCase):
     def test_returns_when_its_lost_address_is_the_route_again_and_then_follows_no_other_route(self) -> None:
         def change() -> None:
             self.found.return_value, self.has_address.return_value = NEW, False
-            wait_until(lambda: NEW in self.record()["interfaces"]["REST"])
+            await_that(lambda: NEW in self.record()["interfaces"]["REST"])
             self.has_address.return_value, self.found.return_value = True, OLD
-            wait_until(lambda: OLD in self.record()["interfaces"]["REST"])
+            await_that(lambda: OLD in self.record()["interfaces"]["REST"])
             self.found.return_value = NEW
             self.assertIn(OLD, self.after_some_looks())
 
@@ -120,7 +112,7 @@ class Moving(unittest.TestCase):
             async with self.client.serving_async("shop", "1.0.0", 80, checks=[{"type": "tcp", "target": f"{OLD}:80"}]):
                 await self.client.wait_for_async(["shop"])
                 self.found.return_value, self.has_address.return_value = NEW, False
-                await asyncio.to_thread(wait_until, lambda: self.record()["checks"][0]["target"] == f"{NEW}:80")
+                await asyncio.to_thread(await_that, lambda: self.record()["checks"][0]["target"] == f"{NEW}:80")
                 self.assertEqual(self.record()["interfaces"], {"REST": f"http://{NEW}:80"})
 
         self.patch(port_block, "_accepts", mock.Mock(return_value=True))

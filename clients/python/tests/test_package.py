@@ -46,7 +46,6 @@ class Package(unittest.TestCase):
                     typing.get_type_hints(method)
 
     def test_frameworks_can_tell_the_optional_keys_of_a_record(self) -> None:
-        # ``from __future__ import annotations`` would hide ``NotRequired`` from them.
         self.assertIn("name", ServiceRecord.__required_keys__)
         self.assertIn("lease_id", ServiceRecord.__optional_keys__)
 

@@ -13,14 +13,24 @@ import threading
 import time
 import unittest
 import warnings
+from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
 import support
+from patience import PATIENCE_SECONDS, await_that
 from support.fake_registry import FakeRegistry
 from support.scripted_server import Behaviour, Received, refuse
 
-from chora_manifest_client import ManifestClient, ManifestError, OutcomeUnknownError, UnavailableError, ValidationError
+from chora_manifest_client import (
+    ManifestClient,
+    ManifestError,
+    OutcomeUnknownError,
+    UnavailableError,
+    ValidationError,
+    exit_handlers,
+)
 from chora_manifest_client.environment import Environment
 from chora_manifest_client.exit_handlers import ExitHandlers
 from chora_manifest_client.locks.term import AsyncLead, Lead
@@ -29,17 +39,17 @@ PRELUDE = """
 import asyncio, atexit, os, signal, sys, time
 sys.path.insert(0, sys.argv[1])
 from chora_manifest_client import ManifestClient
-client = ManifestClient(sys.argv[2].replace("127.0.0.1", "localhost"))  # a name, to be looked up
+client = ManifestClient(sys.argv[2].replace("127.0.0.1", "localhost"), timeout=60)  # a name, to be looked up
 def say(text):
     os.write(1, (text + "\\n").encode())
 def idle():
     # Python runs the handler of a signal that arrives just before a sleep only after that sleep.
-    for _ in range(600):
+    for _ in range(2_400):
         time.sleep(0.05)
 async def serve_async():
     async with client.registered_async("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
         say("ready")
-        await asyncio.sleep(30)
+        await asyncio.Event().wait()
 """
 
 
@@ -131,7 +141,7 @@ class Blocks(Base):
             async with ManifestClient(self.registry.url) as client:
                 async with client.registered_async("s", "1.0.0", {"CLI": "s"}):
                     entered.set_result(None)
-                    await asyncio.sleep(30)
+                    await asyncio.sleep(PATIENCE_SECONDS)
 
         async def main() -> None:
             entered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -182,7 +192,7 @@ class Blocks(Base):
         self.lose_next_response()
         with self.assertRaises(asyncio.CancelledError):
             asyncio.run(main())
-        self.registry.await_that(lambda: not self.registry.listed, 10)
+        self.registry.await_that(lambda: self.registry.count("DELETE") > 0 and not self.registry.listed)
 
     def test_closing_the_client_ends_the_attempts(self) -> None:
         self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True)
@@ -254,10 +264,10 @@ class Blocks(Base):
             async def serve() -> None:
                 async with self.client.registered_async("s", "1.0.0", {"CLI": "s"}):
                     entered.set()
-                    await asyncio.sleep(30)
+                    await asyncio.sleep(PATIENCE_SECONDS)
 
             task = asyncio.ensure_future(serve())
-            await asyncio.wait_for(entered.wait(), 10)
+            await asyncio.wait_for(entered.wait(), PATIENCE_SECONDS)
             task.cancel()
             with self.assertRaises(asyncio.CancelledError):
                 await task
@@ -271,7 +281,7 @@ class Blocks(Base):
         def hold(request: Received) -> Behaviour | None:
             if request.method == "POST":
                 asked.set()
-                go_on.wait(10)
+                go_on.wait(PATIENCE_SECONDS)
             return None
 
         self.registry.instead = hold
@@ -296,17 +306,30 @@ class Signals(Base):
         for number in (signal.SIGTERM, signal.SIGINT):
             self.addCleanup(signal.signal, number, signal.getsignal(number))
 
+    def replace_the_pause(self, action: Callable[[], object]) -> list[float]:
+        """Runs the action in place of each pause before a signal is passed on. Returns the lengths of these pauses."""
+        pauses: list[float] = []
+
+        def sleep(seconds: float) -> None:
+            pauses.append(seconds)
+            action()
+
+        self.enterContext(mock.patch.object(exit_handlers, "time", SimpleNamespace(sleep=sleep)))
+        return pauses
+
     def test_a_program_continues_for_a_moment_between_the_deregistration_and_the_signal(self) -> None:
-        received: list[float] = []
-        signal.signal(signal.SIGTERM, lambda *_: received.append(time.monotonic()))
+        received: list[int] = []
+        signal.signal(signal.SIGTERM, lambda number, _: received.append(number))
+        is_over = threading.Event()
+        pauses = self.replace_the_pause(lambda: is_over.wait(PATIENCE_SECONDS))
         with self.client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
             with self.client.registered("t", "1.0.0", {"CLI": "t"}, handle_signals=True):
                 signal.raise_signal(signal.SIGTERM)
-                deregistered = time.monotonic()
+                await_that(lambda: pauses)
                 self.assertEqual((self.registry.listed, received), ({}, []))
-                self.registry.await_that(lambda: len(received) > 0)
-                self.assertGreater(received[0] - deregistered, 0.15)
-        self.assertEqual((len(received), self.registry.count("DELETE")), (1, 2))
+                is_over.set()
+                await_that(lambda: received)
+        self.assertEqual((pauses, len(received), self.registry.count("DELETE")), ([0.2], 1, 2))
 
     def test_an_event_loop_continues_while_a_signal_deregisters_and_a_moment_after_that(self) -> None:
         received: list[int] = []
@@ -316,7 +339,7 @@ class Signals(Base):
         def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
-                may_respond.wait(10)
+                may_respond.wait(PATIENCE_SECONDS)
             return None
 
         async def main() -> None:
@@ -345,7 +368,7 @@ class Signals(Base):
         def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
-                may_respond.wait(10)
+                may_respond.wait(PATIENCE_SECONDS)
             return None
 
         async def serve() -> None:
@@ -382,10 +405,10 @@ class Signals(Base):
                     pass
                 signal.raise_signal(signal.SIGTERM)
                 signal.raise_signal(signal.SIGHUP)
-                await asyncio.wait_for(received.wait(), 10)
+                await asyncio.wait_for(received.wait(), PATIENCE_SECONDS)
             received.clear()
             signal.raise_signal(signal.SIGTERM)
-            await asyncio.wait_for(received.wait(), 10)
+            await asyncio.wait_for(received.wait(), PATIENCE_SECONDS)
 
         asyncio.run(main())
         self.assertEqual(events, ["SIGHUP", 0, 0])
@@ -451,11 +474,11 @@ class Signals(Base):
                 for _ in range(10):
                     block = self.client.registered_async("s", "1.0.0", {"CLI": "s"}, handle_signals=True)
                     await stack.enter_async_context(block)
-                began = time.monotonic()
+                pauses = self.replace_the_pause(lambda: None)
                 signal.raise_signal(signal.SIGTERM)
                 while len(received) < 2:
                     await asyncio.sleep(0.01)
-                self.assertLess(time.monotonic() - began, 1.5)
+                self.assertEqual(pauses, [0.2])
 
         asyncio.run(main())
 
@@ -490,7 +513,9 @@ class Signals(Base):
         settings: Any = {"keep_trying": True, "handle_signals": True}
 
         def end(*_: Any) -> None:
-            threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGTERM)).start()
+            timer = threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGTERM))
+            self.addCleanup(timer.join)
+            timer.start()
 
         async def main() -> None:
             async with self.client.registered_async("s", "1.0.0", {"CLI": "s"}, on_failure=end, **settings):
@@ -544,7 +569,7 @@ class Signals(Base):
         def hold(request: Received) -> Behaviour | None:
             if request.method == "DELETE":
                 requested.set()
-                may_respond.wait(10)
+                may_respond.wait(PATIENCE_SECONDS)
             return None
 
         async def serve() -> None:
@@ -606,7 +631,7 @@ class Programs(Base):
         return process
 
     def outcome(self, process: subprocess.Popen[str]) -> int:
-        _, complaints = process.communicate(timeout=20)
+        _, complaints = process.communicate(timeout=PATIENCE_SECONDS)
         self.complaints = complaints
         return process.returncode
 
@@ -642,7 +667,7 @@ except KeyboardInterrupt:
     def test_a_signal_during_the_first_registration_deregisters_after_the_response(self) -> None:
         program = """
 with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=%s):
-    time.sleep(30)
+    idle()
 """
         cases = [
             (program % True, signal.SIGTERM),
@@ -659,13 +684,13 @@ with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=%s):
                     if request.method == "POST":
                         body = self.registry.api.respond("POST", request.path, request.headers, request.body)
                         requested.set()
-                        may_respond.wait(10)
+                        may_respond.wait(PATIENCE_SECONDS)
                         return body
                     return None
 
                 self.registry.instead = hold
                 process = self.start(source)
-                self.assertTrue(requested.wait(10))
+                self.assertTrue(requested.wait(PATIENCE_SECONDS))
                 process.send_signal(number)
                 threading.Timer(0.2, may_respond.set).start()
                 self.assertEqual(self.outcome(process), -number)
@@ -690,9 +715,9 @@ entered = threading.Event()
 def serve():
     with client.registered("s", "1.0.0", {"CLI": "s"}):
         entered.set()
-        time.sleep(30)
+        idle()
 threading.Thread(target=serve, daemon=True).start()
-entered.wait(10)
+entered.wait()
 client._calls.forget_after_fork()  # the connections are gone: one must be opened while the interpreter ends
 """
         process = self.start(program)
@@ -713,7 +738,7 @@ with client.registered("s", "1.0.0", {"CLI": "s"}, handle_signals=True) as insta
     child = os.fork()
     if child == 0:
         os.write(writing, b"x")  # Python forgets signals that come before this
-        time.sleep(30)
+        idle()
         os._exit(1)
     os.read(reading, 1)
     os.kill(child, signal.SIGTERM)

@@ -1,7 +1,6 @@
 """Calls that are repeated at other members, within one time limit, and without adding load to an overloaded registry."""
 
 import socket
-import time
 import unittest
 from typing import Any
 from unittest import mock
@@ -9,6 +8,7 @@ from unittest import mock
 import support  # noqa: F401
 from support.fake_clock import FakeClock
 from support.scripted_server import INDEX, HangUp, Respond, ScriptedServer, StaySilent, refuse, unused_url
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     ManifestClient,
@@ -167,21 +167,20 @@ class Retries(unittest.TestCase):
         self.assertEqual(len(server.received), 3)
 
     def test_a_member_that_hangs_gets_half_of_the_time(self) -> None:
+        time = VirtualTime(self)
         silent, good = self.server(StaySilent()), self.server(Respond(200, ["good"]))
-        began = time.monotonic()
-        calls = RegistryCalls(parse_addresses([silent.url, good.url]), None, 2.0, 0, False)
+        calls = RegistryCalls(parse_addresses([silent.url, good.url]), None, 2.0, 0, False, environment=time.environment)
         self.addCleanup(calls.close)
-        calls.members._members = sorted(calls.members._members, key=lambda known: str(known.address) != silent.url)
         self.assertEqual(calls.call(READ).content, ["good"])
-        self.assertLess(time.monotonic() - began, 1.9)
+        self.assertEqual(time.now, 1)
 
     def test_a_call_ends_within_its_timeout_if_no_member_responds(self) -> None:
-        servers = [self.server(StaySilent()) for _ in range(3)]
-        began = time.monotonic()
-        with ManifestClient([server.url for server in servers], timeout=1.5, retries=9) as client:
+        time = VirtualTime(self)
+        urls = [self.server(StaySilent()).url for _ in range(3)]
+        with ManifestClient(urls, timeout=1.5, retries=9, environment=time.environment) as client:
             with self.assertRaises(UnavailableError):
                 client.get_service("s")
-        self.assertLess(time.monotonic() - began, 2.5)
+        self.assertAlmostEqual(time.now, 1.5, delta=0.01)
 
     def test_a_write_on_a_kept_connection_may_have_happened_if_the_member_is_gone_now(self) -> None:
         def die(_: Any) -> HangUp:
@@ -304,24 +303,26 @@ class OneNameForAllMembers(unittest.TestCase):
     """As that of a headless service in Kubernetes."""
 
     def test_a_hung_member_behind_the_name_costs_half_of_the_time_and_is_avoided_afterwards(self) -> None:
+        time = VirtualTime(self)
         with ScriptedServer(StaySilent()) as hung, ScriptedServer(Respond(200, [], INDEX)) as good:
             addresses = [
                 (socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", server.port)) for server in (hung, good)
             ]
             with mock.patch.object(socket, "getaddrinfo", lambda *_, **__: addresses):
-                with ManifestClient("http://manifest.test:8500", timeout=2.0) as client:
-                    began = time.monotonic()
+                with ManifestClient("http://manifest.test:8500", timeout=2.0, environment=time.environment) as client:
                     for _ in range(3):
                         self.assertEqual(client.list_services(), [])
-                    self.assertLess(time.monotonic() - began, 1.9)
+                    self.assertAlmostEqual(time.now, 1, delta=0.2)
             self.assertEqual(len(hung.received), 1)
 
     def test_a_watch_avoids_a_hung_member_behind_the_name(self) -> None:
+        time = VirtualTime(self)
+        time.skip_waits_of()
         with ScriptedServer(StaySilent()) as hung, TestRegistry() as registry:
             ports = (hung.port, int(registry.url.rpartition(":")[2]))
             addresses = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", port)) for port in ports]
             with mock.patch.object(socket, "getaddrinfo", lambda *_, **__: addresses):
-                with ManifestClient("http://localhost:8500", timeout=1.0, discover=False) as client:
+                with ManifestClient("http://localhost:8500", timeout=1.0, environment=time.environment) as client:
                     with client.watch(patience=5) as watch:
                         self.assertIsNotNone(watch.revision)
 

@@ -14,6 +14,7 @@ from unittest import mock
 from urllib.request import ProxyHandler, build_opener
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 
 from chora_manifest_client import ManifestClient, ValidationError, status_of, testing
 from chora_manifest_client.address import parse_addresses
@@ -115,7 +116,7 @@ class Serve(unittest.TestCase):
         server = ThreadingHTTPServer(("", 0), BaseHTTPRequestHandler)
 
         def idle() -> bytes:
-            with socket.create_connection(("127.0.0.1", server.server_port), timeout=10) as connection:
+            with socket.create_connection(("127.0.0.1", server.server_port), timeout=PATIENCE_SECONDS) as connection:
                 self.client.wait_for(["billing"])
                 os.kill(os.getpid(), signal.SIGTERM)
                 return connection.recv(1)
@@ -138,7 +139,7 @@ class Serve(unittest.TestCase):
 
         with socket.socket() as listener, mock.patch.object(port_block, "_accepts", wraps=port_block._accepts) as probes:
             listener.bind(("127.0.0.1", 0))
-            asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), 30))
+            asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), PATIENCE_SECONDS))
 
     def test_other_registrations_get_the_environment_too(self) -> None:
         self.client.register("job", "1.0.0", {"CLI": "job"})

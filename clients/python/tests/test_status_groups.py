@@ -6,6 +6,7 @@ import unittest
 from typing import Any
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 from support.events import marker
 from support.scripted_server import ScriptedServer, Stream
 
@@ -45,7 +46,7 @@ class Groups(unittest.TestCase):
         view = ServiceView(client._calls, (("status", "up"),), ["s"], on_change=look)
         self.addCleanup(view.close)
         view.start()
-        self.assertTrue(has_both.wait(20))
+        self.assertTrue(has_both.wait(PATIENCE_SECONDS))
         return view.get("s"), [each.path.partition("?")[2] for each in server.received]
 
     def setUp(self) -> None:

@@ -5,14 +5,15 @@ import os
 import pickle
 import signal
 import threading
-import time
 import unittest
 from collections.abc import Callable
 from typing import Any
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS, in_time
 from support.fake_registry import FakeRegistry
 from support.scripted_server import ScriptedServer, StaySilent, refuse, unused_url
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     DependenciesNotReadyError,
@@ -22,7 +23,6 @@ from chora_manifest_client import (
     ValidationError,
     WaitProgress,
 )
-from chora_manifest_client.environment import Environment
 
 UNAVAILABLE = refuse(503, "service_unavailable", retryable=True)
 
@@ -172,16 +172,18 @@ class Wait(Base):
         for n in range(20):
             self.registry.list_instance("other", f"other-{n}")
         self.registry.list_instance("late", "late-1")
-        thread.join(10)
+        thread.join(PATIENCE_SECONDS)
         self.assertEqual([each["late"]["id"] for each in found], ["late-1"])
         self.assertEqual(len(self.registry.log), 1)
 
     def test_ends_with_one_error_about_all_services_when_the_time_is_over(self) -> None:
-        began = time.monotonic()
-        error = self.both("wait_for", ["gone", "a", "ill"], 0.3)
+        time = VirtualTime(self)
+        self.client = self.enterContext(ManifestClient(self.registry.url, environment=time.environment))
+        with in_time():
+            error = self.both("wait_for", ["gone", "a", "ill"], 0.5, on_progress=lambda _: time.advance(0.5))
         self.assertEqual((error.missing, error.unhealthy), (["gone"], ["ill"]))
         self.assertIn("after 0.", error.message)
-        self.assertLess(time.monotonic() - began, 5)
+        self.assertEqual(time.now, 1, "each of the two calls waits once")
 
     def test_a_timeout_of_zero_gives_the_registry_time_for_one_response(self) -> None:
         self.assertEqual(self.both("wait_for", ["gone"], 0).missing, ["gone"])
@@ -202,13 +204,15 @@ class Wait(Base):
         with self.assertRaises(UnavailableError):
             self.client.list_services()
         self.registry.instead = None
-        self.assertEqual(self.client.wait_for(["a"], timeout=20)["a"]["id"], "a-1")
+        self.assertEqual(self.client.wait_for(["a"], timeout=PATIENCE_SECONDS)["a"]["id"], "a-1")
 
     def test_an_outage_is_the_cause_of_the_error(self) -> None:
+        time = VirtualTime(self)
+        time.skip_waits_of(lambda thread: thread is not threading.main_thread())
         hung = ScriptedServer(StaySilent())
         self.addCleanup(hung.stop)
         for url in (unused_url(), hung.url):
-            with ManifestClient(url, retries=0, timeout=0.5) as client:
+            with ManifestClient(url, retries=0, timeout=0.5, environment=time.environment) as client:
                 with self.assertRaises(DependenciesNotReadyError) as caught:
                     client.wait_for(["a", "b"], timeout=1)
             self.assertEqual(dict(caught.exception.waiting), {"a": "unchecked", "b": "unchecked"})
@@ -244,7 +248,7 @@ class Wait(Base):
             task = asyncio.ensure_future(
                 self.client.wait_for_async(["gone"], timeout=None, on_progress=lambda _: waiting.set())
             )
-            await asyncio.wait_for(waiting.wait(), 10)
+            await asyncio.wait_for(waiting.wait(), PATIENCE_SECONDS)
             task.cancel()
             with self.assertRaises(asyncio.CancelledError):
                 await task
@@ -259,10 +263,10 @@ class HangingMember(Base):
     def test_it_gets_only_half_of_a_short_wait(self) -> None:
         hanging = ScriptedServer(StaySilent())
         self.addCleanup(hanging.stop)
-        in_given_order = Environment(random=lambda: 0.999)
-        with ManifestClient([hanging.url, self.registry.url], timeout=60, environment=in_given_order) as client:
+        time = VirtualTime(self)
+        with ManifestClient([hanging.url, self.registry.url], timeout=60, environment=time.environment) as client:
             self.assertEqual(list(client.wait_for(["a"], timeout=3)), ["a"])
-        self.assertTrue(hanging.received)
+        self.assertEqual((len(hanging.received), time.now), (1, 1.5))
 
 
 if __name__ == "__main__":

@@ -3,6 +3,8 @@
 import os
 import queue
 import signal
+import socket
+import sys
 import threading
 import time
 import unittest
@@ -10,10 +12,12 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS, await_that
 from support.events import COMMENT, change, closed, current, event_text, marker
 from support.fake_clock import FakeClock
 from support.forking import in_forked_child
 from support.scripted_server import HangUp, Respond, ScriptedServer, StaySilent, Stream, refuse, unused_url
+from support.virtual_time import VirtualTime
 
 from chora_manifest_client import (
     ManifestClient,
@@ -23,7 +27,6 @@ from chora_manifest_client import (
     ValidationError,
     Watch,
     clock,
-    event_stream,
 )
 
 Told = tuple[str, str | None, int | None]
@@ -44,6 +47,22 @@ class Base(unittest.TestCase):
         client = ManifestClient(urls, **settings)
         self.addCleanup(client.close)
         return client
+
+    def virtual_time(self) -> VirtualTime:
+        """A watch waits in the thread that reads it, so the clock can skip all waits."""
+        virtual = VirtualTime(self)
+        virtual.skip_waits_of()
+        return virtual
+
+    def signal_the_next_read(self) -> None:
+        """Sends SIGUSR1 to the main thread when it waits for a socket."""
+        main = threading.main_thread().ident or 0
+
+        def send() -> None:
+            await_that(lambda: sys._current_frames()[main].f_code is socket.SocketIO.readinto.__code__)
+            signal.pthread_kill(main, signal.SIGUSR1)
+
+        threading.Thread(target=send, daemon=True).start()
 
     def asked(self, server: ScriptedServer) -> list[str]:
         return [each.path.partition("?")[2] for each in server.received]
@@ -93,10 +112,10 @@ class Events(Base):
 
         thread = threading.Thread(target=enter)
         thread.start()
-        self.assertTrue(stream.is_open.wait(10))
+        self.assertTrue(stream.is_open.wait(PATIENCE_SECONDS))
         self.assertFalse(entered.is_set())
         stream.send(marker("progress", 9))
-        thread.join(10)
+        thread.join(PATIENCE_SECONDS)
         self.assertTrue(entered.is_set())
 
     def test_kinds_of_events_that_a_later_registry_may_send_are_passed_over(self) -> None:
@@ -209,11 +228,11 @@ class Resuming(Base):
                 self.assertEqual([told[2] for told in take(watch, 1)], [5])
 
     def test_a_node_that_falls_silent_is_left(self) -> None:
-        with mock.patch.object(event_stream, "SILENCE_SECONDS", 0.2):
-            server = self.serve(Stream(marker("progress", 4), change(5)), Stream(change(6)))
-            with self.client(server.url).watch() as watch:
-                self.assertEqual([told[2] for told in take(watch, 2)], [5, 6])
-        self.assertEqual(event_stream.SILENCE_SECONDS, 20)
+        virtual = self.virtual_time()
+        server = self.serve(Stream(marker("progress", 4), change(5)).fall_silent(), Stream(change(6)))
+        with self.client(server.url, environment=virtual.environment).watch() as watch:
+            self.assertEqual([told[2] for told in take(watch, 2)], [5, 6])
+        self.assertAlmostEqual(virtual.now, 20, delta=0.5)
 
     def test_a_program_may_need_any_time_for_an_event(self) -> None:
         first = Stream(marker("progress", 4), change(5))
@@ -232,16 +251,18 @@ class Resuming(Base):
                 self.assertEqual([told[2] for told in take(watch, 1)], [7])
 
     def test_a_node_that_does_not_answer_is_left(self) -> None:
+        virtual = self.virtual_time()
         server = self.serve(StaySilent(), Stream(change(6)))
-        with self.client(server.url, timeout=0.2).watch(from_revision=5) as watch:
+        with self.client(server.url, timeout=4, environment=virtual.environment).watch(from_revision=5) as watch:
             self.assertEqual(take(watch, 1), [("registered", "s-1", 6)])
+        self.assertAlmostEqual(virtual.now, 2, delta=0.5)
 
     def test_a_member_that_sends_only_headers_is_left_as_soon_as_one_that_does_not_respond(self) -> None:
-        server = self.serve(Stream(), Stream(change(6)))
-        began_at = time.monotonic()
-        with self.client(server.url, timeout=0.2).watch(from_revision=5) as watch:
+        virtual = self.virtual_time()
+        server = self.serve(Stream().fall_silent(), Stream(change(6)))
+        with self.client(server.url, timeout=4, environment=virtual.environment).watch(from_revision=5) as watch:
             self.assertEqual(take(watch, 1), [("registered", "s-1", 6)])
-        self.assertLess(time.monotonic() - began_at, event_stream.SILENCE_SECONDS)
+        self.assertAlmostEqual(virtual.now, 2, delta=0.5)
 
     def test_patience_ends_only_when_every_node_was_tried(self) -> None:
         urls = [unused_url(), unused_url()]
@@ -268,11 +289,11 @@ class Resuming(Base):
         self.assertEqual(discover.call_count, 2)
 
     def test_patience_ends_however_long_the_member_asks_to_wait(self) -> None:
+        virtual = self.virtual_time()
         busy = self.serve(refuse(503, "service_unavailable", retryable=True, retry_after="20"))
-        began = time.monotonic()
         with self.assertRaises(UnavailableError):
-            next(self.client(busy.url, discover=False).watch(patience=0.2))
-        self.assertLess(time.monotonic() - began, 5)
+            next(self.client(busy.url, environment=virtual.environment).watch(patience=0.2))
+        self.assertAlmostEqual(virtual.now, 0.2)
 
     def test_a_path_that_a_proxy_does_not_know_is_watched_at_another_member(self) -> None:
         proxy = self.serve(Respond(404, raw=b"404 page not found"))
@@ -311,10 +332,10 @@ class Ending(Base):
                 ended: queue.SimpleQueue[list[Any]] = queue.SimpleQueue()
                 thread = threading.Thread(target=lambda: ended.put(list(watch)))
                 thread.start()
-                self.assertTrue(stream.is_open.wait(10))
+                self.assertTrue(stream.is_open.wait(PATIENCE_SECONDS))
                 watch.close() if what == "the watch" else client.close()
-                self.assertEqual(ended.get(timeout=10), [])
-                thread.join(10)
+                self.assertEqual(ended.get(timeout=PATIENCE_SECONDS), [])
+                thread.join(PATIENCE_SECONDS)
 
     def test_closing_works_if_a_library_has_replaced_the_class_of_sockets(self) -> None:
         watch = self.client(self.serve(Stream(change(5))).url).watch()
@@ -332,9 +353,9 @@ class Ending(Base):
             thread = threading.Thread(target=lambda: list(watch))
             thread.start()
             for _ in range(4):
-                attempts.get(timeout=10)
+                attempts.get(timeout=PATIENCE_SECONDS)
             watch.close()
-            thread.join(10)
+            thread.join(PATIENCE_SECONDS)
         self.assertEqual([record.levelname for record in logged.records][:4], ["INFO", "WARNING", "INFO", "INFO"])
 
     def test_closing_wakes_whoever_waits_for_a_node(self) -> None:
@@ -344,10 +365,9 @@ class Ending(Base):
         with self.assertLogs("chora_manifest_client", "INFO"):
             thread = threading.Thread(target=lambda: ended.put(list(watch)))
             thread.start()
-            while not client._calls.members.choose().failures:
-                thread.join(0.001)
+            await_that(lambda: client._calls.members.choose().failures)
         watch.close()
-        self.assertEqual(ended.get(timeout=10), [])
+        self.assertEqual(ended.get(timeout=PATIENCE_SECONDS), [])
 
     def test_leaving_the_block_and_dropping_the_watch_close_the_connection(self) -> None:
         for drop in (False, True):
@@ -362,7 +382,7 @@ class Ending(Base):
                     with watch:
                         pass
                 stream.end()
-                self.assertTrue(server.ended.wait(10))
+                self.assertTrue(server.ended.wait(PATIENCE_SECONDS))
 
     @unittest.skipUnless(hasattr(signal, "pthread_kill"), "this system sends no signals to threads")
     def test_a_signal_that_raises_loses_no_event(self) -> None:
@@ -374,11 +394,9 @@ class Ending(Base):
 
         before = signal.signal(signal.SIGUSR1, interrupt)
         self.addCleanup(signal.signal, signal.SIGUSR1, before)
-        main = threading.main_thread().ident
         with self.client(server.url).watch() as watch:
             self.assertEqual(take(watch, 1), [("registered", "s-1", 5)])
-            kicker = threading.Timer(0.05, lambda: signal.pthread_kill(main, signal.SIGUSR1))  # type: ignore[arg-type]
-            kicker.start()
+            self.signal_the_next_read()
             with self.assertRaises(KeyboardInterrupt):
                 next(watch)
             self.assertEqual(take(watch, 1), [("registered", "s-1", 6)])
@@ -392,9 +410,7 @@ class Ending(Base):
         before = signal.signal(signal.SIGUSR1, lambda *_: watch.close())
         self.addCleanup(signal.signal, signal.SIGUSR1, before)
         self.assertEqual(next(watch).revision, 5)
-        main = threading.main_thread().ident
-        kicker = threading.Timer(0.05, lambda: signal.pthread_kill(main, signal.SIGUSR1))  # type: ignore[arg-type]
-        kicker.start()
+        self.signal_the_next_read()
         self.assertEqual(list(watch), [])
 
     @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")

@@ -6,6 +6,7 @@ from typing import Any
 from unittest import mock
 
 import support  # noqa: F401
+from patience import PATIENCE_SECONDS
 from support.events import change, current, marker
 from support.scripted_server import ScriptedServer, Stream, refuse
 
@@ -55,7 +56,7 @@ class Async(unittest.TestCase):
                 self.assertFalse(waiting.done())
                 waiting.cancel()
 
-        asyncio.run(asyncio.wait_for(main(), 30))
+        asyncio.run(asyncio.wait_for(main(), PATIENCE_SECONDS))
 
     def test_a_wait_that_was_cancelled_loses_no_event(self) -> None:
         stream = Stream(marker("progress", 4))
@@ -122,7 +123,7 @@ class Async(unittest.TestCase):
             return events._reader._thread
 
         thread = asyncio.run(main())
-        thread.join(10)
+        thread.join(PATIENCE_SECONDS)
         self.assertFalse(thread.is_alive())
 
 

@@ -1,39 +1,29 @@
-import { afterEach, test } from 'vitest';
-import { type Cluster, startCluster } from '../../harness/cluster.ts';
+import { onTestFinished, test } from 'vitest';
+import { patientRequests, startCluster } from '../../harness/cluster.ts';
 import { runPython } from '../../harness/python.ts';
 
-const liveTests = 'clients/python/live_tests';
+/** Most instances of these tests get no heartbeats, and must stay up however long a test takes. */
+const patientMembers = { ...patientRequests, MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
 
-let cluster: Cluster | undefined;
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = undefined;
-});
+const runLiveTests = (modules: readonly string[], env: Readonly<Record<string, string>>): Promise<string> =>
+  runPython(['-m', 'unittest', ...modules], { ...env, PYTHONPATH: 'clients/python/live_tests' });
 
 test('the Python client writes through one member, reads through the others, is probed, learns causes, locks and leads', async () => {
-  cluster = await startCluster();
-  for (const file of ['test_live.py', 'test_live_checks.py', 'test_live_causes.py', 'test_live_locks.py']) {
-    await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', file], {
-      MANIFEST_TEST_URLS: cluster.urls.join(','),
-    });
-  }
+  const cluster = await startCluster({ env: patientMembers });
+  onTestFinished(() => cluster.stop());
+  const env = { MANIFEST_TEST_URLS: cluster.urls.join(',') };
+  await runLiveTests(['test_live', 'test_live_checks', 'test_live_causes'], env);
+  // The cases for locks turn discovery off for their whole process.
+  await runLiveTests(['test_live_locks'], env);
 });
 
-test('the Python client gets the events of the registry itself', async () => {
-  cluster = await startCluster({ nodes: 1 });
+test('the Python client shows its token where the cluster wants one, and gets the events of the registry itself', async () => {
+  const token = 'a-token-for-this-test';
+  const cluster = await startCluster({ nodes: 1, env: { ...patientMembers, MANIFEST_AUTH_TOKEN: token } });
+  onTestFinished(() => cluster.stop());
   await cluster.kill(0, 'SIGTERM');
   cluster.startMember(0);
   await cluster.ready();
-  await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', 'test_live_cluster_events.py'], {
-    MANIFEST_TEST_URLS: cluster.urls.join(','),
-  });
-});
-
-test('the Python client shows its token where the cluster wants one', async () => {
-  const token = 'a-token-for-this-test';
-  cluster = await startCluster({ nodes: 1, env: { MANIFEST_AUTH_TOKEN: token } });
-  await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', 'test_live_auth.py'], {
-    MANIFEST_TEST_URLS: cluster.urls.join(','),
-    MANIFEST_TEST_TOKEN: token,
-  });
+  const env = { MANIFEST_TEST_URLS: cluster.urls.join(','), MANIFEST_TEST_TOKEN: token };
+  await runLiveTests(['test_live_auth', 'test_live_cluster_events'], env);
 });

@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Cluster, startCluster } from '../../harness/cluster.ts';
+import { type Cluster, patientRequests, startCluster } from '../../harness/cluster.ts';
 import { projectDirectory, runPython, startPython } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
-import { waitFor } from '../../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 
 const file = 'test/process/quick-reference/run.py';
 
@@ -49,7 +49,16 @@ let lines: AsyncIterator<string>;
 beforeAll(async () => {
   // The document's own port, a second member to look at what programs did, and short leases for the services that turn
   // unhealthy on purpose.
-  cluster = await startCluster({ nodes: 2, ...(hasDocument && { basePort: 8500 }), env: { MANIFEST_TTL_MIN: '0.5' } });
+  cluster = await startCluster({
+    nodes: 2,
+    ...(hasDocument && { basePort: 8500 }),
+    env: {
+      ...patientRequests,
+      MANIFEST_TTL_MIN: '0.5',
+      MANIFEST_UNHEALTHY_AFTER: '600',
+      MANIFEST_REMOVE_AFTER: '1200',
+    },
+  });
   if (!hasDocument) return;
   runner = startPython([file, 'each', ...cluster.urls], env);
   runner.stderr.pipe(process.stderr);
@@ -79,7 +88,7 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
   async (signal) => {
     const [first = '', second = ''] = cluster?.urls ?? [];
     const listed = async (name: string) => (await call(second, 'GET', `/v1/services?service=${name}`)).body;
-    await waitFor(async () => (await listed('manifest'))[0], { timeoutMs: 60_000, what: 'the members' });
+    await waitFor(async () => (await listed('manifest'))[0], { timeoutMs: patienceMs, what: 'the members' });
     const service = startPython(['test/process/clients/plain-service.py', first], { PYTHONPATH: 'clients/python/src' });
     service.stderr.pipe(process.stderr);
     const ended = once(service, 'exit');
@@ -92,7 +101,7 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
     expect(record).toMatchObject({ id: line?.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });
     const isRenewed = async () =>
       (await listed('plain-service'))[0].last_heartbeat > record.last_heartbeat || undefined;
-    await waitFor(isRenewed, { timeoutMs: 60_000, what: 'a heartbeat' });
+    await waitFor(isRenewed, { timeoutMs: patienceMs, what: 'a heartbeat' });
     service.kill(signal);
     expect(await ended).toEqual([0, null]);
     expect(await listed('plain-service')).toEqual([]);

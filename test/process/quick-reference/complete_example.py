@@ -14,6 +14,7 @@ from pathlib import Path
 
 from document import block
 from paths import CLIENT
+from patience import PATIENCE_SECONDS
 from programs import program
 from registry import Registry, wait_for
 
@@ -59,7 +60,7 @@ def _see_it_run(registry: Registry, terminal: _Terminal) -> str:
     assert (record["status"], record["version"]) == ("up", "1.0.0"), record
     assert record["interfaces"] == {"REST": "http://0.0.0.0:9000", "CLI": "example-service-cli"}, record
     assert record["metadata"]["dependencies"] == ["manifest"], record
-    wait_for(lambda: terminal.read().count(_HEARTBEAT) >= 2, "two heartbeats", seconds=30)
+    wait_for(lambda: terminal.read().count(_HEARTBEAT) >= 2, "two heartbeats")
     renewed = registry.find("example-service", instance_id)
     assert renewed and renewed["last_heartbeat"] > record["last_heartbeat"], (record, renewed)
     return instance_id
@@ -118,8 +119,8 @@ class _Terminal:
     def press_ctrl_c(self) -> None:
         os.write(self._controller, b"\x03")
 
-    def wait(self, seconds: float = 20.0) -> int:
-        deadline = time.monotonic() + seconds
+    def wait(self) -> int:
+        deadline = time.monotonic() + PATIENCE_SECONDS
         while self.process.poll() is None:
             self.read()
             assert time.monotonic() < deadline, f"still running:\n{self.text}"

@@ -32,7 +32,7 @@ def list_with_filtering(registry: Registry) -> None:
     at = {"REST": "http://10.0.0.1:1"}
     registry.register("core-one", metadata={"tags": ["core", "infrastructure"]}, interfaces=at)
     registry.register("other", metadata={"tags": ["storage"]}, interfaces=at)
-    short = {"heartbeat_interval": 1, "unhealthy_after": 2, "remove_after": 60}
+    short = {"heartbeat_interval": 1, "unhealthy_after": 2, "remove_after": 600}
     registry.register("core-ill", metadata={"tags": ["core"]}, interfaces=at, ttl=short)
     wait_for(lambda: registry.instances(status="unhealthy"), "the instance without heartbeats to be unhealthy")
     with a_client() as client:
@@ -70,12 +70,13 @@ def health_check_before_calling(registry: Registry) -> None:
     left_out = {"post": {"json": {"service": "my-service"}}}
     with a_client() as client:
         given = {**values(client=client), **imports("requests")}
-        short = {"heartbeat_interval": 1, "unhealthy_after": 2, "remove_after": 60}
-        with Orchestrator(registry, ttl=short) as orchestrator:
+        short = {"heartbeat_interval": 1, "unhealthy_after": 2, "remove_after": 600}
+        with Orchestrator(registry) as orchestrator:
             names = Session(given, block("Workflow 4"), left_out=left_out).run().names
             assert names["response"].status_code == 201
             assert [each["service"] for each in orchestrator.deployments] == ["my-service"]
 
+            registry.register("orchestrator", orchestrator.instance_id, interfaces={"REST": orchestrator.url}, ttl=short)
             wait_for(lambda: registry.instances(status="unhealthy"), "the orchestrator to be unhealthy")
             try:
                 Session(given, block("Workflow 4"), left_out=left_out).run()

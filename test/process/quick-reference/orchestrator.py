@@ -11,7 +11,7 @@ from registry import Registry
 class Orchestrator:
     """Answers ``POST /deploy`` and ``GET /deployments``, and is listed in the registry while it runs."""
 
-    def __init__(self, registry: Registry, instance_id: str = "orchestrator-1", **more: Any) -> None:
+    def __init__(self, registry: Registry, instance_id: str = "orchestrator-1") -> None:
         self.deployments: list[dict[str, Any]] = []
         self.instance_id = instance_id
         self._registry = registry
@@ -45,7 +45,7 @@ class Orchestrator:
         self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True)
         self._thread.start()
-        registry.register("orchestrator", instance_id, interfaces={"REST": self.url}, **more)
+        registry.register("orchestrator", instance_id, interfaces={"REST": self.url})
 
     def move_to(self, url: str) -> None:
         """Has the registry name another address, as after a restart elsewhere."""

@@ -13,6 +13,7 @@ from typing import Any
 import paths  # noqa: F401, I001 (before all that import the client)
 from document import block, good_half
 from orchestrator import Orchestrator
+from patience import PATIENCE_SECONDS
 from programs import program
 from registry import Registry, wait_for
 from session import Session
@@ -89,7 +90,7 @@ def deregister_on_shutdown(registry: Registry) -> None:
             assert registry.find("leaving", instance_id), f"{instance_id!r} is not listed by another node"
             if ending is not None:
                 child.send_signal(ending)
-            _, complaints = child.communicate(timeout=20)
+            _, complaints = child.communicate(timeout=PATIENCE_SECONDS)
             assert (child.returncode, complaints) == (0, ""), (ending, child.returncode, complaints)
             assert registry.find("leaving", instance_id) is None, f"still listed after {ending}"
         finally:

@@ -8,6 +8,7 @@ from datetime import datetime
 import paths  # noqa: F401, I001 (before all that import the client)
 from document import block
 from orchestrator import Orchestrator
+from patience import PATIENCE_SECONDS
 from programs import program
 from registry import Registry, wait_for
 from session import Given, Session
@@ -51,8 +52,8 @@ def quick_start(registry: Registry) -> None:
                 assert found, "not listed any more"
                 return _seconds_between(found["registered_at"], found["last_heartbeat"]) > 9
 
-            wait_for(renewed, "the heartbeat after ten seconds", seconds=30)
-            rest, _ = child.communicate(timeout=20)  # closes its input, which is its sign to end
+            wait_for(renewed, "the heartbeat after ten seconds")
+            rest, _ = child.communicate(timeout=PATIENCE_SECONDS)  # closes its input, which is its sign to end
             assert rest == "Deregistered from Manifest\n", rest
             assert child.returncode == 0, child.returncode
             assert registry.instances_of("my-service") == []

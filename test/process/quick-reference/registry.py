@@ -7,6 +7,8 @@ import urllib.request
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from patience import PATIENCE_SECONDS
+
 # The registry is on this machine: never through a proxy.
 _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -56,20 +58,20 @@ class Registry:
         headers = {} if data is None else {"Content-Type": "application/json"}
         request = urllib.request.Request(url + path, data, headers, method=method)
         try:
-            with _opener.open(request, timeout=10) as response:
+            with _opener.open(request, timeout=PATIENCE_SECONDS) as response:
                 text = response.read()
                 return response.status, json.loads(text) if text else None
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
 
-def wait_for[T](look: Callable[[], T | None], what: str, seconds: float = 20.0) -> T:
+def wait_for[T](look: Callable[[], T | None], what: str) -> T:
     """Looks again and again until there is something."""
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         found = look()
         if found:
             return found
         if time.monotonic() > deadline:
-            raise AssertionError(f"waited {seconds} s in vain for {what}")
+            raise AssertionError(f"waited in vain for {what}")
         time.sleep(0.05)

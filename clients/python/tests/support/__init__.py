@@ -5,12 +5,16 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from patient_limits import raise_limits
+
 PROJECT = Path(__file__).resolve().parents[2]
 
 if str(PROJECT / "src") not in sys.path:
     sys.path.insert(0, str(PROJECT / "src"))
 
 from chora_manifest_client import ManifestClient  # noqa: E402
+
+raise_limits()
 
 # The failures that tests provoke should not be printed.
 logging.getLogger("chora_manifest_client").addHandler(logging.NullHandler())

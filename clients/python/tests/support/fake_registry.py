@@ -1,8 +1,9 @@
 """The registry of ``chora_manifest_client.testing``, which also fails as a test tells it, and records all requests."""
 
-import time
 from collections.abc import Callable
 from typing import Any
+
+from patience import await_that
 
 from chora_manifest_client.testing.rest import RestApi
 from chora_manifest_client.testing.state import State
@@ -69,12 +70,12 @@ class FakeRegistry:
         """Waits until so many requests with this method have arrived."""
         self.await_that(lambda: self.count(method) >= at_least)
 
-    def await_that(self, condition: Callable[[], bool], seconds: float = 30.0) -> None:
-        deadline = time.monotonic() + seconds
-        while not condition():
-            if time.monotonic() > deadline:
-                raise AssertionError(f"the condition was not met; requests so far: {self.log}")
-            time.sleep(0.002)
+    def await_that(self, condition: Callable[[], bool]) -> None:
+        try:
+            await_that(condition)
+        except AssertionError as error:
+            error.add_note(f"requests so far: {self.log}")
+            raise
 
     def _respond(self, request: Received) -> Behaviour:
         behaviour = self.instead(request) if self.instead is not None else None

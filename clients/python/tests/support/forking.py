@@ -1,9 +1,10 @@
 """Running something in a forked child."""
 
 import os
-import time
 import warnings
 from collections.abc import Callable
+
+from patience import in_time
 
 
 def in_forked_child(run: Callable[[], None]) -> int:
@@ -17,12 +18,15 @@ def in_forked_child(run: Callable[[], None]) -> int:
             os._exit(0)
         except BaseException:
             os._exit(1)
-    deadline = time.monotonic() + 15
-    while time.monotonic() < deadline:
-        done, status = os.waitpid(child, os.WNOHANG)
-        if done:
-            return status
-        time.sleep(0.01)
-    os.kill(child, 9)
-    os.waitpid(child, 0)
-    return -1
+    return status_of_child(child)
+
+
+def status_of_child(child: int) -> int:
+    """Waits for the end of a forked child. If it hangs, this kills it and returns -1."""
+    try:
+        with in_time():
+            return os.waitpid(child, 0)[1]
+    except AssertionError:
+        os.kill(child, 9)
+        os.waitpid(child, 0)
+        return -1

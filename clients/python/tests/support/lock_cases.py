@@ -4,12 +4,13 @@ import asyncio
 import queue
 import secrets
 import threading
-import time
 import unittest
 from collections.abc import Callable
 from contextlib import ExitStack
 from typing import Any, cast
 from unittest import mock
+
+from patience import PATIENCE_SECONDS, await_that
 
 from chora_manifest_client import (
     AsyncTerm,
@@ -21,19 +22,13 @@ from chora_manifest_client import (
     Term,
     ValidationError,
 )
+from chora_manifest_client.locks import claim
 
 INTERFACES = {"CLI": "worker"}
 
-#: Far shorter than the default leases, so a test fails if something happens only with the next renewal.
-SOON_SECONDS = 4.0
-
-
-def soon(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + SOON_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError("the condition was not met in time")
-        time.sleep(0.005)
+#: The first renewal is due later than a test waits, so a test fails if something happens only with the next renewal.
+LEASE_SECONDS = 600
+LONG_TTL = {"heartbeat_interval": 200, "unhealthy_after": LEASE_SECONDS, "remove_after": 1_200}
 
 
 class Work:
@@ -48,7 +43,7 @@ class Work:
         self._log.append(f"{self._label} begins")
         term.wait_lost()
         self._log.append(f"{self._label} is told")
-        self.may_stop.wait(30)
+        self.may_stop.wait(PATIENCE_SECONDS)
         self._log.append(f"{self._label} ends")
 
 
@@ -60,6 +55,8 @@ class Base:
 
         def setUp(self) -> None:
             self.name = f"job-{secrets.token_hex(4)}"
+            # Only news may end a long poll within the time that a test waits.
+            self.enterContext(mock.patch.object(claim, "_POLL_SECONDS", 200))
             self.stack = ExitStack()
             self.addCleanup(self.stack.close)
             self.operator = self.client()
@@ -75,38 +72,39 @@ class Base:
             return [record["id"] for record in self.operator.get_instances(self.name, leader=True)]
 
         def candidate(self, label: str, **more: Any) -> RegisteredInstance:
-            block = self.client().registered(self.name, "1.0.0", INTERFACES, instance_id=label, candidate=True, **more)
+            more = {"instance_id": label, "candidate": True, "ttl": LONG_TTL, **more}
+            block = self.client().registered(self.name, "1.0.0", INTERFACES, **more)
             return self.stack.enter_context(block)
 
         def two_candidates(self) -> tuple[RegisteredInstance, Work, RegisteredInstance]:
             work = Work("a", self.log)
             first = self.candidate("a", lead=work)
             self.stack.callback(work.may_stop.set)
-            soon(lambda: self.log == ["a begins"])
+            await_that(lambda: self.log == ["a begins"])
             return first, work, self.candidate("b", lead=Work("b", self.log))
 
         def test_waiting_clients_get_the_lock_in_order_with_growing_tokens(self) -> None:
             grants: list[tuple[str, int]] = []
 
             def take(owner: str) -> None:
-                with self.operator.lock(self.name, owner=owner, ttl=60) as lock:
+                with self.operator.lock(self.name, owner=owner, ttl=LEASE_SECONDS) as lock:
                     grants.append((owner, lock.fencing_token))
 
-            with self.client().lock(self.name, owner="a") as first:
+            with self.client().lock(self.name, owner="a", ttl=LEASE_SECONDS) as first:
                 grants.append(("a", first.fencing_token))
                 for owner in "bcd":
                     threading.Thread(target=take, args=(owner,), daemon=True).start()
-                    soon(lambda: owner in self.waiting())
+                    await_that(lambda: owner in self.waiting())
                 [listed] = self.operator.list_locks(name=self.name)
                 self.assertEqual((listed["holder"]["fencing_token"], listed["waiting"]), (first.fencing_token, 3))
                 self.assertTrue(first.held)
             self.assertFalse(first.held)
-            soon(lambda: not self.operator.list_locks(name=self.name))
+            await_that(lambda: not self.operator.list_locks(name=self.name))
             self.assertEqual([owner for owner, _ in grants], list("abcd"))
             self.assertEqual([token for _, token in grants], sorted({token for _, token in grants}))
 
         def test_a_busy_lock_names_its_holder_and_leaves_no_claim(self) -> None:
-            with self.client().lock(self.name, owner="a", wait=0):
+            with self.client().lock(self.name, owner="a", ttl=LEASE_SECONDS, wait=0):
                 for wait in (0, 0.05):
                     with self.assertRaises(LockBusyError) as caught:
                         self.operator.lock(self.name, wait=wait).acquire()
@@ -116,20 +114,20 @@ class Base:
 
         def test_a_revoked_holder_is_told_and_the_next_waits_for_the_end_of_its_block(self) -> None:
             losses: queue.SimpleQueue[LockLostError] = queue.SimpleQueue()
-            successor = self.client().lock(self.name, owner="b", ttl=60)
+            successor = self.client().lock(self.name, owner="b", ttl=LEASE_SECONDS)
             with self.assertRaisesRegex(LockLostError, "revoked by 127.0.0.1"):
-                with self.client().lock(self.name, ttl=60, on_lost=losses.put) as lock:
+                with self.client().lock(self.name, ttl=LEASE_SECONDS, on_lost=losses.put) as lock:
                     threading.Thread(target=successor.acquire, daemon=True).start()
-                    soon(self.waiting)
+                    await_that(self.waiting)
                     with self.assertRaisesRegex(ManifestError, "has the fencing token"):
                         self.operator.revoke_lock(self.name, fencing_token=lock.fencing_token + 1)
                     revoked = self.operator.revoke_lock(self.name, fencing_token=lock.fencing_token)
                     self.assertTrue(revoked["holder"]["revoked"])
-                    self.assertTrue(lock.wait_lost(SOON_SECONDS))
-                    self.assertEqual(losses.get(timeout=SOON_SECONDS).error_code, "lock_lost")
+                    self.assertTrue(lock.wait_lost(PATIENCE_SECONDS))
+                    self.assertEqual(losses.get(timeout=PATIENCE_SECONDS).error_code, "lock_lost")
                     self.assertRaises(LockLostError, lock.check)
                     self.assertEqual(self.waiting(), ["b"])
-            soon(lambda: successor.held)
+            await_that(lambda: successor.held)
 
         def test_revoking_a_free_lock_is_an_error_that_blames_no_member(self) -> None:
             with self.assertRaises(ManifestError) as caught:
@@ -160,14 +158,14 @@ class Base:
             async def main() -> None:
                 client = self.client()
                 with self.assertRaises(LockLostError):
-                    async with client.lock_async(self.name, ttl=60):
+                    async with client.lock_async(self.name, ttl=LEASE_SECONDS):
                         waiter = asyncio.ensure_future(client.lock_async(self.name, owner="b").acquire())
-                        await asyncio.to_thread(soon, self.waiting)
+                        await asyncio.to_thread(await_that, self.waiting)
                         waiter.cancel()
                         await asyncio.wait([waiter])
                         self.assertEqual(self.waiting(), [])
                         await client.revoke_lock_async(self.name)
-                        await asyncio.sleep(SOON_SECONDS)
+                        await asyncio.sleep(PATIENCE_SECONDS)
                         self.fail("the body was not cancelled")
                 self.assertEqual(await client.list_locks_async(name=self.name), [])
 
@@ -180,13 +178,13 @@ class Base:
             work.may_stop.clear()
             causing = threading.Thread(target=cause, args=(first,), daemon=True)
             causing.start()
-            soon(lambda: "a is told" in self.log)
+            await_that(lambda: "a is told" in self.log)
             # These requests give a client that does not wait the time to hand over.
             for _ in range(10):
                 self.assertNotIn("b", self.leaders())
             self.assertFalse(first.is_leader)
             work.may_stop.set()
-            soon(lambda: "b begins" in self.log)
+            await_that(lambda: "b begins" in self.log)
             causing.join()
             self.assertEqual(self.log, ["a begins", "a is told", "a ends", "b begins"])
             self.assertGreater(second.leader_token or 0, token or 0)
@@ -240,10 +238,10 @@ class Base:
 
         def test_the_only_candidate_leads_again_with_a_new_token_after_it_has_resigned(self) -> None:
             only = self.candidate("a")
-            soon(lambda: only.is_leader)
+            await_that(lambda: only.is_leader)
             token = only.leader_token or 0
             self.assertTrue(only.resign())
-            soon(lambda: (only.leader_token or 0) > token)
+            await_that(lambda: (only.leader_token or 0) > token)
 
         def test_an_async_lead_is_cancelled_and_awaited(self) -> None:
             async def lead(_: AsyncTerm) -> None:
@@ -257,16 +255,17 @@ class Base:
 
             async def main() -> None:
                 client = self.client()
-                async with client.registered_async(self.name, "1.0.0", INTERFACES, candidate=True, lead=lead) as first:
-                    await asyncio.to_thread(soon, lambda: self.log)
+                block = client.registered_async(self.name, "1.0.0", INTERFACES, ttl=LONG_TTL, candidate=True, lead=lead)
+                async with block as first:
+                    await asyncio.to_thread(await_that, lambda: self.log)
                     second = self.candidate("b", lead=Work("b", self.log))
                     self.assertTrue(await first.resign())
-                    await asyncio.to_thread(soon, lambda: "b begins" in self.log)
+                    await asyncio.to_thread(await_that, lambda: "b begins" in self.log)
                     second.resign()
-                    await asyncio.to_thread(soon, lambda: self.log.count("a begins") == 2)
+                    await asyncio.to_thread(await_that, lambda: self.log.count("a begins") == 2)
 
             asyncio.run(main())
-            soon(lambda: self.log.count("b begins") == 2)
+            await_that(lambda: self.log.count("b begins") == 2)
             term_of_a, term_of_b = ["a begins", "a ends"], ["b begins", "b is told", "b ends"]
             self.assertEqual(self.log, [*term_of_a, *term_of_b, *term_of_a, "b begins"])
 

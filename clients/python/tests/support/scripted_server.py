@@ -5,6 +5,7 @@ import queue
 import socket
 import threading
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -47,11 +48,23 @@ class StaySilent:
     """Keep the connection open without a response, until the server stops."""
 
 
+#: The connections on which a server will send nothing more, by the addresses of their clients.
+_silenced: dict[Any, socket.socket] = {}
+
+
+def is_silenced(client: socket.socket) -> bool:
+    """Whether the server at the other end stays silent on purpose."""
+    connection = _silenced.get(client.getsockname())
+    with suppress(OSError):
+        return connection is not None and connection.getsockname() == client.getpeername()
+    return False
+
+
 class Stream:
     """A stream of events that a test sends one by one, until it ends or breaks the stream."""
 
     def __init__(self, *texts: str) -> None:
-        self._pieces: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
+        self._pieces: queue.SimpleQueue[bytes | StaySilent | None] = queue.SimpleQueue()
         self._is_torn = False
         self.is_open = threading.Event()  #: its head has been sent
         for text in texts:
@@ -59,6 +72,10 @@ class Stream:
 
     def send(self, text: str) -> Stream:
         self._pieces.put(text.encode())
+        return self
+
+    def fall_silent(self) -> Stream:
+        self._pieces.put(StaySilent())
         return self
 
     def end(self) -> Stream:
@@ -80,6 +97,9 @@ class Stream:
             piece = self._pieces.get()
             if piece is None:
                 break
+            if isinstance(piece, StaySilent):
+                _silenced[handler.client_address] = handler.connection
+                continue
             try:
                 handler.wfile.write(b"%x\r\n%s\r\n" % (len(piece), piece))
             except OSError:
@@ -148,6 +168,7 @@ class ScriptedServer:
         class Server(ThreadingHTTPServer):
             daemon_threads = True
             block_on_close = False
+            request_queue_size = 128
 
             def handle_error(self, request: Any, client_address: Any) -> None:
                 pass  # tests break connections on purpose
@@ -155,8 +176,21 @@ class ScriptedServer:
         self._server = Server(("127.0.0.1", 0), Handler)
         self.port = int(self._server.server_address[1])
         self.url = f"http://127.0.0.1:{self.port}"
-        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True)
+        self._thread = threading.Thread(target=self._accept, daemon=True)
         self._thread.start()
+
+    def _accept(self) -> None:
+        """``serve_forever`` would poll for its end."""
+        with suppress(OSError):
+            while True:
+                connection, address = self._server.get_request()
+                if self._stopped.is_set():
+                    connection.close()
+                    return
+                try:
+                    self._server.process_request(connection, address)
+                except RuntimeError:  # A test lets no thread start.
+                    connection.close()
 
     def _next(self, request: Received) -> Behaviour:
         with self._lock:
@@ -166,6 +200,7 @@ class ScriptedServer:
 
     def _carry_out(self, handler: BaseHTTPRequestHandler, behaviour: Behaviour) -> None:
         if isinstance(behaviour, StaySilent):
+            _silenced[handler.client_address] = handler.connection
             self._stopped.wait()
             handler.close_connection = True
             return
@@ -214,10 +249,13 @@ class ScriptedServer:
 
     def stop(self) -> None:
         self._stopped.set()
-        self._server.shutdown()
+        if self._thread.is_alive():
+            # This connection wakes the thread that accepts.
+            with suppress(OSError), socket.socket() as waker:
+                waker.connect(("127.0.0.1", self.port))
+        self._thread.join()
         self._server.server_close()
         self.close_connections()
-        self._thread.join()
 
     def __enter__(self) -> ScriptedServer:
         return self

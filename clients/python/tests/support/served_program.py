@@ -1,5 +1,6 @@
 """Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
 
+The third argument is the file of ``served_clock``.
 ``/events`` sends one event and then waits for ever, ``/answer`` pauses for six seconds, and ``/ticker`` sends for ever.
 ``/ticker?once`` ends after one event. The events say whether the program has cleaned up.
 ``/hang`` never responds, and ``/`` returns the names of the headers.
@@ -14,9 +15,13 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from socketserver import ThreadingMixIn
 from typing import Any
 from wsgiref.simple_server import WSGIServer, make_server
+
+from patient_limits import raise_limits
+from served_clock import follow_times
 
 from chora_manifest_client import ManifestClient
 
@@ -132,6 +137,8 @@ def server_of(kind: str) -> Any:
 
 
 if __name__ == "__main__":
+    raise_limits()
+    follow_times(Path(sys.argv[3]))
     place = {"environment": "production"}
     ManifestClient(environment="staging").serve(
         "billing", "1.0.0", server_of(sys.argv[1]), grace=float(sys.argv[2]), metadata=place
