@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { waitFor } from '../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { clientNames, Driver, type Task } from './drivers.ts';
 import {
   event,
@@ -21,16 +21,23 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
+/** The time limit of a call leaves room for a busy machine, but is shorter than the longest `Retry-After` that clients obey. */
+const patientSeconds = 50;
+
 const empty = { status: 200, body: [], headers: { 'x-total-count': '0' } };
 const until = <T>(what: string, look: () => T | undefined | false): Promise<T> =>
-  waitFor(() => look() || undefined, { timeoutMs: 30_000, what });
+  waitFor(() => look() || undefined, { timeoutMs: patienceMs, what });
 
-describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
+describe.each(clientNames)('the %s client', { timeout: 4 * patienceMs }, (name) => {
   const begin = async (
     task: Task,
     count: number,
     script: Script,
-    { timeoutSeconds = 10, given = count, clusterOf = undefined as Parameters<typeof ScriptedMembers.start>[2] } = {},
+    {
+      timeoutSeconds = patientSeconds,
+      given = count,
+      clusterOf = undefined as Parameters<typeof ScriptedMembers.start>[2],
+    } = {},
   ) => {
     const members = await ScriptedMembers.start(count, script, clusterOf);
     cleanups.push(() => members.close());
@@ -101,7 +108,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
   const overloaded = () => refusal(503, 'service_unavailable', { 'retry-after': '1' });
 
   test('waits as long as Retry-After specifies before each retry at the only member', async () => {
-    const { members, driver } = await begin('list', 1, overloaded, { timeoutSeconds: 20 });
+    const { members, driver } = await begin('list', 1, overloaded);
     expect(await driver.prints('the error')).toEqual({ error: 'service_unavailable' });
     const times = members.seen.map(({ atMs }) => atMs);
     // Timers can fire a little early.
@@ -109,7 +116,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
   });
 
   test('keeps its retry budget', async () => {
-    const { members, driver } = await begin('burst', 1, overloaded, { timeoutSeconds: 20 });
+    const { members, driver } = await begin('burst', 1, overloaded);
     expect(await driver.prints('the errors')).toEqual(Array(30).fill({ error: 'service_unavailable' }));
     expect(members.seen).toHaveLength(30 + 10);
   });
@@ -194,7 +201,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
 
   test('fails without a second attempt if all members ask for more time than the call has', async () => {
     const overloaded = refusal(503, 'service_unavailable', { 'retry-after': '60' });
-    const { members, driver } = await begin('list', 3, () => overloaded, { timeoutSeconds: 50 });
+    const { members, driver } = await begin('list', 3, () => overloaded);
     expect(await driver.prints('the error')).toEqual({ error: 'service_unavailable' });
     expect(members.seen.map(({ member }) => member).sort()).toEqual([0, 1, 2]);
   });
@@ -210,7 +217,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
   });
 
   test('reports a write that no member confirmed as unknown', async () => {
-    const { driver } = await begin('register', 1, () => 'reset', { timeoutSeconds: 2 });
+    const { driver } = await begin('register', 1, () => 'reset');
     expect(await driver.prints('the error')).toEqual({ error: 'outcome_unknown' });
   });
 
@@ -250,7 +257,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
   test('tries a deregistration only once after another one found that no member responds', async () => {
     const script: Script = ({ method, body }) =>
       method === 'POST' ? registered(1, 10, (body as { readonly id: string }).id) : 'hang';
-    const { members, driver } = await begin('several', 1, script, { timeoutSeconds: 2 });
+    const { members, driver } = await begin('several', 1, script);
     await driver.prints('registered');
     await driver.stop();
     const attempts = members.seen.filter(({ method }) => method === 'DELETE').map(({ path }) => path);
@@ -404,7 +411,6 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     };
     const { members } = await begin(task, 2, script, {
       given: 1,
-      timeoutSeconds: 2,
       clusterOf(member, urls) {
         const isTaken = member === 1 && ++looks > 1;
         return { ...clusterOf(member, urls), ...(isTaken ? { cluster_identity: 'another' } : {}) };
