@@ -15,7 +15,7 @@
       <dependency>
         <groupId>io.micronaut.platform</groupId>
         <artifactId>micronaut-platform</artifactId>
-        <version>4.10.21</version>
+        <version>5.2.11</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -38,6 +38,8 @@
     <dependency>
       <groupId>io.micronaut.discovery</groupId>
       <artifactId>micronaut-discovery-client</artifactId>
+      <!-- The platform names 5.1.0, which Maven could not resolve. -->
+      <version>4.7.2</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
