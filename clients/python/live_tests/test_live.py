@@ -131,19 +131,6 @@ class Live(unittest.TestCase):
         found = self.reader.get_instances("live-filter", tag="live-y", environment="staging")
         self.assertEqual([each["id"] for each in found], ["a"])
 
-    def test_a_long_list_is_read_whole(self) -> None:
-        ids = {f"crowd-{n:04}" for n in range(1_100)}
-        # Nobody sends heartbeats, and a busy machine needs minutes for the registrations.
-        ttl = {"heartbeat_interval": 200, "unhealthy_after": 600, "remove_after": 1200}
-
-        def register(instance_id: str) -> str:
-            return self.writer.register("live-crowd", "1.0.0", {"CLI": "x"}, instance_id=instance_id, ttl=ttl)
-
-        with ThreadPoolExecutor(16) as threads:
-            list(threads.map(register, ids))
-        found = [each["id"] for each in self.reader.list_services(name="live-crowd")]
-        self.assertEqual(found, sorted(ids))
-
     def test_a_registered_instance_that_was_removed_is_listed_again_until_its_block_ends(self) -> None:
         ttl = {"heartbeat_interval": 1, "unhealthy_after": 600, "remove_after": 1200}
         again = threading.Event()

@@ -17,7 +17,7 @@ test('the Python client writes through one member, reads through the others, is 
   await runLiveTests(['test_live_locks'], env);
 });
 
-test('the Python client shows its token where the cluster wants one, and gets the events of the registry itself', async () => {
+test('the Python client shows its token where the cluster wants one, gets the events of the registry itself, and reads a long list', async () => {
   const token = 'a-token-for-this-test';
   const cluster = await startCluster({ nodes: 1, env: { ...patientMembers, MANIFEST_AUTH_TOKEN: token } });
   onTestFinished(() => cluster.stop());
@@ -25,5 +25,5 @@ test('the Python client shows its token where the cluster wants one, and gets th
   cluster.startMember(0);
   await cluster.ready();
   const env = { MANIFEST_TEST_URLS: cluster.urls.join(','), MANIFEST_TEST_TOKEN: token };
-  await runLiveTests(['test_live_auth', 'test_live_cluster_events'], env);
+  await runLiveTests(['test_live_auth', 'test_live_cluster_events', 'test_live_pages'], env);
 });
