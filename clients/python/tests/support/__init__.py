@@ -14,7 +14,9 @@ if str(PROJECT / "src") not in sys.path:
 
 from chora_manifest_client import ManifestClient  # noqa: E402
 
-raise_limits()
+# Benchmarks and the callers of the tests with processes use this package too, and need the usual limits.
+if "unittest" in sys.modules:
+    raise_limits()
 
 # The failures that tests provoke should not be printed.
 logging.getLogger("chora_manifest_client").addHandler(logging.NullHandler())

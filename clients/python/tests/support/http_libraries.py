@@ -9,8 +9,6 @@ from concurrent.futures import Executor
 from contextlib import asynccontextmanager
 from typing import Any
 
-from patience import PATIENCE_SECONDS
-
 #: Takes a method, a URL, a body and headers. It reads the response and returns its status. A list is sent as a stream,
 #: which raises an error that is in the list.
 Send = Callable[[str, str, Any, Any], Awaitable[int]]
@@ -24,7 +22,7 @@ def adapter_of(library: str) -> Any:
 async def sender(
     library: str,
     registry: Any,
-    timeout: float = PATIENCE_SECONDS,
+    timeout: float = 30,
     threads: Executor | None = None,
     trust_env: bool = False,
     ca_file: str | None = None,
