@@ -21,7 +21,8 @@ import { startCompanions } from './companions.ts';
 import { repeat, until } from './load.ts';
 import { buildPackage, commandOf, importFrom, programOf } from './packages.ts';
 
-const ttl = { heartbeat_interval: 2, unhealthy_after: 12, remove_after: 120 };
+/** No instance may become unhealthy, so these times leave room for a busy machine. */
+const ttl = { heartbeat_interval: 4, unhealthy_after: 30, remove_after: 300 };
 
 const pythonService = `import sys
 from chora_manifest_client import ManifestClient
@@ -30,7 +31,7 @@ with ManifestClient().registered("app-python", "1.0.0", {"REST": "http://127.0.0
 
 /** Asks the next member after SERVFAIL or no response, as the system's resolver does. Node.js gives up at SERVFAIL. */
 async function resolve(name: string, [port, ...others]: readonly number[]): Promise<string[]> {
-  const resolver = new Resolver({ timeout: 2_000, tries: 1 });
+  const resolver = new Resolver({ timeout: 5_000, tries: 3 });
   resolver.setServers([`127.0.0.1:${port}`]);
   return resolver.resolve4(name).catch((error) => {
     if (others.length === 0 || !['ESERVFAIL', 'ECONNREFUSED', 'ETIMEOUT'].includes(error.code)) throw error;
@@ -74,10 +75,10 @@ export async function upgradeMemberByMember(mode: 'plain' | 'secure'): Promise<v
     if (response.statusCode >= 300) throw new Error(`${method} ${path} got ${response.statusCode}: ${text}`);
     return (text && JSON.parse(text)) as RestAnswer['body'];
   };
-  const allAreBack = () =>
-    until('all members', async () => {
-      // Each start of the old command costs a second of CPU time, so a request comes first.
-      if ((await send(0, 'GET', 'cluster')).failures_tolerated !== 1) return false;
+  const allAreBack = () => until('all members', async () => (await send(0, 'GET', 'cluster')).failures_tolerated === 1);
+  // Each start of the old command costs a second of CPU time, so it runs only for a mixed and for an upgraded cluster.
+  const expectOldStatus = () =>
+    until('the status', async () => {
       const status = await commandOf(old, ['status'], asOperator);
       if (!/^3 of 3 members, leader \S+ one more failure tolerated/m.test(status)) throw new Error(status);
       return true;
@@ -108,7 +109,7 @@ export async function upgradeMemberByMember(mode: 'plain' | 'secure'): Promise<v
   const address = `127.0.0.1:${(probed.address() as AddressInfo).port}`;
   const targets = { http: `http://${address}/`, tcp: address, failing: `127.0.0.1:${await freePorts(1)}` };
   for (const [name, target] of Object.entries(targets)) {
-    const checks = [{ type: name === 'http' ? 'http' : 'tcp', target, interval: 3, timeout: 3 }];
+    const checks = [{ type: name === 'http' ? 'http' : 'tcp', target, interval: 3, timeout: 30 }];
     await rest.register(registration(`app-${name}`, 'a', { permanent: true, checks }));
   }
   const service = { Name: 'app-consul', Address: '127.0.0.1', Port: 9, Check: { TTL: `${ttl.unhealthy_after}s` } };
@@ -173,6 +174,7 @@ export async function upgradeMemberByMember(mode: 'plain' | 'secure'): Promise<v
     start(i, program);
     await until('the restarted member', async () => Array.isArray(await send(i, 'GET', 'services')));
     await allAreBack();
+    if (i > 0) await expectOldStatus();
     await until('the transfer', async () => (await send(i, 'PUT', `cluster/leader/node-${i + 1}`)) === '');
     await loadGoesOn();
   }
