@@ -38,13 +38,6 @@ const readable = `type Readable<T> = T extends string
   : T extends object ? { [K in keyof T]-?: [Readable<T[K]>] }
   : T;`;
 
-/** The changelog announces that a program which builds a problem must give it a verdict. */
-const problem = `(Released.Problem & { verdict: NonNullable<Released.Problem['verdict']> })`;
-const constructed: Readonly<Record<string, string>> = {
-  Problem: problem,
-  Overview: `Omit<Released.Overview, 'problems'> & { problems: ${problem}[] }`,
-};
-
 test('a TypeScript program of the latest release compiles', async () => {
   const exports = readFileSync(join(released, 'src/client/exports.ts'), 'utf8');
   const statements = [...exports.matchAll(/^export (type )?\{([^}]+)\} from '(.+)'/gm)];
@@ -60,7 +53,7 @@ test('a TypeScript program of the latest release compiles', async () => {
   const current = join(projectDirectory, 'src/client/exports.ts');
   const uses = records.flatMap((name) => [
     `(value: Readable<Current.${name}>): Readable<Released.${name}> => value;`,
-    `(value: ${constructed[name] ?? `Released.${name}`}): Current.${name} => value;`,
+    `(value: Released.${name}): Current.${name} => value;`,
   ]);
   const program = [
     `export type { ErrorCode, ${names.join(', ')} } from '${current}';`,
@@ -70,12 +63,6 @@ test('a TypeScript program of the latest release compiles', async () => {
     ...uses,
   ];
   writeFileSync(join(released, 'program.ts'), program.join('\n'));
-  // A private function of the release does not fit the types of Node.js 26. Its users never see that code.
-  const signals = join(released, 'src/client/serve/signals.ts');
-  writeFileSync(
-    signals,
-    readFileSync(signals, 'utf8').replace('listener: NodeJS.SignalsListener', 'listener: unknown'),
-  );
   const { lib } = JSON.parse(readFileSync(join(projectDirectory, 'tsconfig.json'), 'utf8')).compilerOptions;
   const settings = {
     extends: './tsconfig.json',

@@ -6,7 +6,6 @@ import { buildPackage } from '../released-packages/packages.ts';
 import { type Difference, differencesOf, fieldsOf, fits, type Pattern } from './differences.ts';
 import { listedDifferences } from './listed-differences.ts';
 import { masked } from './masks.ts';
-import { separatesEnvironments } from './mixed-services.ts';
 import { type Side, startSide } from './side.ts';
 import type { Step } from './steps.ts';
 import { isVarying } from './varying.ts';
@@ -29,8 +28,6 @@ export class Comparison {
   /** The places at which any response of the release had a value. */
   readonly #releasedFields = new Set<string>();
   readonly sides: readonly [released: Side, built: Side];
-  /** These differences are intended. A test can accept fewer. */
-  listed: readonly Pattern[] = listedDifferences;
 
   private constructor(sides: readonly [Side, Side]) {
     this.sides = sides;
@@ -55,11 +52,6 @@ export class Comparison {
     return [...this.#faults, ...known].map(([place, example]) => `${place}: ${example}`);
   }
 
-  /** The places at which only this build has returned a field. */
-  get addedFields(): string[] {
-    return [...this.#addedFields.keys()];
-  }
-
   /** @returns the response of this build */
   async send<Result>(step: Step<Result>): Promise<Result> {
     const { title, isRead } = step;
@@ -69,16 +61,15 @@ export class Comparison {
       const responses = await Promise.all([step.send(this.sides[0]), step.send(this.sides[1])]);
       const [released, built] = this.sides.map((side, at) => masked(responses[at], side));
       const found = differencesOf({ title, request: step.text, path: '', released, built }, isVarying);
-      const differs = isRead === true && found.some((each) => this.#isFault(each));
-      const isSeparated = differs && (await separatesEnvironments(this.sides[1], step.text, responses));
-      const differences = found.map((each) => ({ ...each, isSeparated, responses: { released, built } }));
-      const unlisted = differences.filter((each) => !this.listed.some((listed) => fits(listed, each)));
+      const differences = found.map((each) => ({ ...each, responses: { released, built } }));
+      const unlisted = differences.filter((each) => !listedDifferences.some((listed) => fits(listed, each)));
       if (unlisted.some((each) => this.#isFault(each)) && performance.now() < untilMs) {
         await sleep(100);
         continue;
       }
       for (const path of fieldsOf(released)) this.#releasedFields.add(`${title}, ${path}`);
-      for (const listed of this.listed) if (differences.some((each) => fits(listed, each))) seenDifferences.add(listed);
+      for (const listed of listedDifferences)
+        if (differences.some((each) => fits(listed, each))) seenDifferences.add(listed);
       for (const difference of unlisted) this.#note(difference);
       return responses[1];
     }

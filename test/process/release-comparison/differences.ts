@@ -10,8 +10,6 @@ export interface Difference {
   readonly built: unknown;
   /** This is true if the response of the release lacks this field. */
   readonly isAddedField?: boolean;
-  /** This is true if `separatesEnvironments` recognises the step and the response of this build. */
-  readonly isSeparated?: boolean;
   /** The whole responses of the step. */
   readonly responses?: { readonly released: unknown; readonly built: unknown };
 }
@@ -26,15 +24,13 @@ export interface Pattern {
   readonly reason: string;
   /** This is true if only a host agent shows the difference. */
   readonly needsAgent?: boolean;
-  /** This is true if the difference must not occur while all instances and callers have the same environment. */
-  readonly needsEnvironments?: boolean;
 }
 
 export function fits({ title, path, when }: Pattern, difference: Difference): boolean {
   return (title?.test(difference.title) ?? true) && path.test(difference.path) && (when?.(difference) ?? true);
 }
 
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
+const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const below = (path: string, key: string): string => (path ? `${path}.${key}` : key);

@@ -27,13 +27,7 @@ import {
   writesOf,
 } from './traffic/cluster.ts';
 import { commandTraffic } from './traffic/commands.ts';
-import {
-  contestedIds,
-  expectationAfterDrainedMove,
-  InstanceTraffic,
-  retirements,
-  stopInStaging,
-} from './traffic/instances.ts';
+import { contestedIds, expectationAfterDrainedMove, InstanceTraffic, stopInStaging } from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
 import { lockAndKeysOf, others, reads, requestFor } from './traffic/lookups.ts';
@@ -50,7 +44,6 @@ const libraries = ['httpx', 'requests', 'aiohttp'];
 const reached = new Set<Route>();
 
 async function readEach(comparison: Comparison, random: SimulatedRandom, lives: readonly Life[]): Promise<void> {
-  await comparison.sendAll(retirements(lives));
   for (const route of reads) {
     // The names of DNS and xDS have the most forms.
     const usual = /^(DNS|xDS)|service\/|execute/.test(route.title) ? 12 : isLongRun ? 3 : 1;

@@ -15,7 +15,7 @@ import { secured } from './side.ts';
 import { atMember, withToken } from './steps.ts';
 import { consulTraffic, keepNodesAlive, openRegion, withoutFurtherEnvironments, writesOf } from './traffic/cluster.ts';
 import { createTokens, requestWith, tokens, withRandomTokens } from './traffic/holders.ts';
-import { InstanceTraffic, retirements } from './traffic/instances.ts';
+import { InstanceTraffic } from './traffic/instances.ts';
 import { keyTraffic } from './traffic/keys.ts';
 import { lockTraffic } from './traffic/locks.ts';
 import { lockAndKeysOf, others, reads, requestFor } from './traffic/lookups.ts';
@@ -51,7 +51,6 @@ async function tryEachToken(
   lives: readonly Life[],
 ): Promise<Record<string, number[]>> {
   const statuses: Record<string, number[]> = {};
-  await comparison.sendAll([...retirements(lives)].map(atMember));
   for (const route of routes) {
     for (const [holder, token] of Object.entries(tokens)) {
       const { status } = await comparison.send(requestWith(token, route, random, lives));
@@ -116,7 +115,8 @@ describe.each(seeds)('with seed %i', (seed) => {
   });
 
   test('a host agent responds as in the latest release', async () => {
-    const comparison = await Comparison.start(secured, startAgent);
+    const variables = seed % 2 === 0 ? { MANIFEST_ENVIRONMENT: 'staging' } : {};
+    const comparison = await Comparison.start(secured, (side) => startAgent(side, variables));
     const random = new SimulatedRandom(`agent ${seed}`);
     const { lives } = await populate(comparison, random);
     // Programs on a host usually send no token, so the agent adds its own.

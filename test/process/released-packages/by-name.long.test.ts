@@ -81,12 +81,10 @@ testEachEntry('services at %s call each other, and all members get their reports
     for (const name of ['unavailable', 'resetting']) expect(await allCall(name)).toEqual(peers.map(() => 'fine'));
     await allCall('broken');
   });
-  // The latest release refuses the reports of new clients, so the changelog upgrades members and gateways first.
-  const callers = entry === 'a new member' ? peers : oldPeers;
   const expectAlarm = (at: ManifestClient, name: string) =>
     expect
       .poll(async () => (await at.why(name)).verdict, { timeout: 90_000, interval: 500 })
-      .toMatchObject({ state: 'failing_calls', failing_calls: { instances: ['failing'], callers } });
+      .toMatchObject({ state: 'failing_calls', failing_calls: { instances: ['failing'], callers: peers } });
   for (const member of cluster.urls.map(connect))
     for (const name of Object.keys(failures)) await expectAlarm(member, name);
 

@@ -1,4 +1,4 @@
-/** During a rolling upgrade, each lookup gives the result of the latest release, or the result that the model names. */
+/** During a rolling upgrade, each lookup gives the result that the model names, with clients and agents of both releases. */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,18 +33,10 @@ const fleet: Readonly<Record<string, readonly Row[]>> = {
   shop: [['staging'], [preview, 'crashed']],
 };
 
-/** The latest release stores no claim of a preview, so the upgrade may lose the claim on this service. */
-const withCrashedPreview = 'shop';
-
 interface Lookup {
-  /** Lookups with the same form and caller have the same result in the latest release. */
   readonly form: string;
   readonly caller: Caller;
   readonly place: string;
-  /** A client or an agent of the latest release takes part. */
-  readonly isOld: boolean;
-  /** Only new members tell a client the environment of its agent, so the guide upgrades the members first. */
-  readonly needsNewMembers?: boolean;
   read(service: string): Promise<unknown> | unknown;
 }
 
@@ -104,38 +96,36 @@ async function startAgent(root: string, cluster: Cluster, host: string) {
 
 async function openLookups(old: string, cluster: Cluster, dnsPorts: readonly number[]): Promise<Lookup[]> {
   const lookups = dnsPorts.flatMap((port, i) =>
-    withoutClient(cluster.url(i), port, { caller: {}, place: `member ${i}`, isOld: false }),
+    withoutClient(cluster.url(i), port, { caller: {}, place: `member ${i}` }),
   );
   const agents = [];
   for (const root of [old, projectDirectory]) {
-    const [isOld, { url, dns }] = [root === old, await startAgent(root, cluster, 'staging')];
-    // An agent of the latest release knows no environment of its host, so its callers have none.
-    const who = { caller: isOld ? {} : { host: 'staging' }, place: `${isOld ? 'an old' : 'a new'} agent`, isOld };
+    const { url, dns } = await startAgent(root, cluster, 'staging');
+    const who = { caller: { host: 'staging' }, place: root === old ? 'an old agent' : 'a new agent' };
     agents.push({ url, who });
     lookups.push(...withoutClient(url, dns, who));
   }
   const patient = { discover: false, timeoutMs: 60_000 };
   for (const root of [old, projectDirectory]) {
-    const [isOld, client] = [root === old, root === old ? 'an old client' : 'a new client'];
+    const client = root === old ? 'an old client' : 'a new client';
     const rest = await importFrom<typeof Rest>(root, 'client/index.js');
     const grpc = await importFrom<typeof Grpc>(root, 'client/grpc/index.js');
     for (const setting of [undefined, 'production', 'staging', 'development', preview]) {
       const settings = { ...patient, environment: setting as Environment | undefined };
-      const at = (place: string) => ({ caller: setting ? { setting } : {}, place: `${client} ${place}`, isOld });
+      const at = (place: string) => ({ caller: setting ? { setting } : {}, place: `${client} ${place}` });
       for (const url of cluster.urls)
         lookups.push(...(await withClient(new rest.ManifestClient(url, settings), at(`at ${url}`))));
       lookups.push(...(await withClient(new grpc.ManifestClient(cluster.grpcAddresses, settings), at('over gRPC'))));
     }
     for (const { url, who } of agents) {
-      const behind = { caller: who.caller, place: `${client} behind ${who.place}`, isOld: isOld || who.isOld };
-      const needsNewMembers = !behind.isOld;
-      lookups.push(...(await withClient(new rest.ManifestClient(url, patient), { ...behind, needsNewMembers })));
+      const behind = { caller: who.caller, place: `${client} behind ${who.place}` };
+      lookups.push(...(await withClient(new rest.ManifestClient(url, patient), behind)));
     }
   }
   return lookups;
 }
 
-test('each lookup gives the old or the new result while the members are upgraded', { timeout: 600_000 }, async () => {
+test('each lookup gives the result of the model while the members are upgraded', { timeout: 600_000 }, async () => {
   const old = await buildPackage(latestRelease);
   const cluster = await Cluster.start({ manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
@@ -149,23 +139,15 @@ test('each lookup gives the old or the new result while the members are upgraded
   await cluster.sameState();
   const lookups = await openLookups(old, cluster, dnsPorts);
 
-  const keyOf = ({ form, caller }: Lookup, name: string) => `${form} of ${name} in ${caller.setting}`;
-  const released = new Map<string, number[]>();
-  // The lookups in which only old programs take part come first, so their results remain.
-  for (const lookup of lookups.filter(({ isOld }) => isOld).reverse())
-    for (const name of models.keys()) released.set(keyOf(lookup, name), numbersIn(await lookup.read(name)));
-
-  /** @param isDone selects the lookups that must give the new result */
-  async function findWrongResults(isDone: (lookup: Lookup, name: string) => boolean = () => false): Promise<string[]> {
+  async function findWrongResults(): Promise<string[]> {
     const wrong = [];
     for (const lookup of lookups) {
+      const { place, form, caller } = lookup;
       for (const [name, model] of models) {
-        if (lookup.needsNewMembers && !isDone(lookup, name)) continue;
-        const ofRelease = isDone(lookup, name) ? [] : [released.get(keyOf(lookup, name))];
-        const allowed = [chosenAmong(model.reachedBy(lookup.caller), 'all'), ...ofRelease].map(String);
+        const expected = String(chosenAmong(model.reachedBy(caller), 'all'));
         const found = String(numbersIn(await lookup.read(name)));
-        if (!allowed.includes(found))
-          wrong.push(`${lookup.place}, ${keyOf(lookup, name)}: [${found}], not [${allowed.join('] or [')}]`);
+        if (found !== expected)
+          wrong.push(`${place}, ${form} of ${name} in ${caller.setting}: [${found}], not [${expected}]`);
       }
     }
     return wrong;
@@ -180,7 +162,5 @@ test('each lookup gives the old or the new result while the members are upgraded
     expect(await findWrongResults(), `with ${i + 1} new members`).toEqual([]);
   }
   await until('the latest level', async () => (await cluster.status(0)).feature_level === latestLevel);
-  // A view that was opened at old members keeps their records, which name no claims and no caller.
-  const isDone = ({ isOld, form }: Lookup, name: string) => !isOld && form !== 'a view' && name !== withCrashedPreview;
-  await expect.poll(() => findWrongResults(isDone), { timeout: 90_000 }).toEqual([]);
+  expect(await findWrongResults(), 'at the latest level').toEqual([]);
 });

@@ -4,7 +4,6 @@
  */
 
 import { expect, test } from 'vitest';
-import type { DoctorCheck } from '../../../src/cli/cluster/checks.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import { httpLibraries } from '../../harness/http-libraries.ts';
@@ -89,8 +88,12 @@ async function install(site: Installation): Promise<Set<string>> {
   await site.createTokens();
   await site.send('PUT', 'kv/secret', 'password');
   // All environments use `mail` and `search`, which have no environment.
-  await site.send('POST', 'services', registration('mail', 'mail', { permanent: true }));
-  await registerInConsul(site, 'search', 'search');
+  await site.send(
+    'POST',
+    'services',
+    registration('mail', 'mail', { permanent: true, metadata: { manifest_shared: true } }),
+  );
+  await registerInConsul(site, 'search', 'search', { manifest_shared: 'true' });
   await restartSyncs(site, 'old');
   await site.restartGateway('old');
   for (const host of ['production', 'staging'] as const) await site.restartAgent(host, 'old');
@@ -120,27 +123,6 @@ async function startWitnesses(site: Installation): Promise<() => Change[]> {
   return () => readJsonLines<Change>(file);
 }
 
-async function askDoctor(site: Installation): Promise<DoctorCheck[]> {
-  const output = await site.command('new', ['doctor', '--json', '--timeout', '60s']).catch((error) => error.stdout);
-  return (JSON.parse(output) as DoctorCheck[]).filter(({ check }) => check === 'upgrade');
-}
-
-async function takeDoctorsSteps(site: Installation): Promise<void> {
-  const about = (services: string[], step: RegExp) => ({ services, details: expect.stringMatching(step) });
-  const plainNames = about(['billing', 'pg', 'probe', 'written'], /Set MANIFEST_ENVIRONMENT on each caller/);
-  expect
-    .soft(await askDoctor(site))
-    .toMatchObject([
-      plainNames,
-      about(['search'], /add "manifest_shared: true" .* at their origin/),
-      about(['mail'], /add "manifest_shared: true"/),
-    ]);
-  await site.command('old', ['update', 'mail', 'mail', '--metadata', '{"manifest_shared": true}']);
-  await registerInConsul(site, 'search', 'search', { manifest_shared: 'true' });
-  await until('the shared copy', async () => (await listUp(site, 'search'))[0]?.metadata.manifest_shared !== undefined);
-  expect(await askDoctor(site)).toMatchObject([plainNames]);
-}
-
 async function measureAccess(site: Installation) {
   return {
     member: await accessAt(site, 'operator', site.urlOf('a')),
@@ -149,15 +131,14 @@ async function measureAccess(site: Installation) {
   };
 }
 
-/** @param boundFromMs has the time from which a program, or one of its actions, must get only its own environment */
-function crossings(journal: readonly Entry[], boundFromMs: Readonly<Record<string, number>>): Entry[] {
-  return actionsIn(journal, 'done').filter(({ program, action, reached = [], fromMs }) => {
+/** Returns the actions that have reached another environment than they should. */
+function crossings(journal: readonly Entry[]): Entry[] {
+  return actionsIn(journal, 'done').filter(({ program, action, reached = [] }) => {
     if (['register', 'lock', 'put'].includes(action)) return false;
     const host = hostOf(program) as Place;
     const borrowed = { mail: 'production', search: 'production', ...(host === 'preview' && { pg: 'staging' }) };
     const own = (borrowed as Variables)[action] ?? environmentOf[host];
-    if (fromMs > (boundFromMs[program] ?? boundFromMs[`${program} ${action}`] ?? 0)) return String(reached) !== own;
-    return program.endsWith('unchanged') && !reached.includes(own);
+    return String(reached) !== own;
   });
 }
 
@@ -179,10 +160,9 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
     await expectCopies(site, step);
     expect.soft(await measureAccess(site), `the access with ${step}`).toEqual(access);
   };
-  const restartMembers = async (members: readonly MemberName[], env: Variables) => {
+  const restartMembers = async (members: readonly MemberName[]) => {
     for (const member of members) {
-      // Without this option, a member of an open cluster that listens beyond loopback refuses to start.
-      await site.restartMember(member, 'new', { ...(!site.isSecured && { MANIFEST_ANONYMOUS: 'write' }), ...env });
+      await site.restartMember(member, 'new');
       await untilTolerant(site, member);
       await loadGoesOn(site, programs);
     }
@@ -196,19 +176,17 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
   };
 
   // The upgrade begins here.
-  await takeDoctorsSteps(site);
   await site.command('old', ['snapshot', 'save', 'backup.snapshot']);
-  await restartMembers(['a', 'b'], { MANIFEST_DEFAULT_ENVIRONMENT: 'all' });
+  await restartMembers(['a', 'b']);
   await expectWorking('mixed-members');
-  await restartMembers(['c'], { MANIFEST_DEFAULT_ENVIRONMENT: 'all' });
+  await restartMembers(['c']);
   await untilLevel(site, latestLevel);
   await expectWorking('new-members');
 
   await interrupt('preview', () => site.restartGateway('new'));
   await restartSyncs(site, 'new');
   await interrupt('production', () => site.restartAgent('production', 'new'));
-  await interrupt('staging', () => site.restartAgent('staging', 'new', { MANIFEST_ENVIRONMENT: 'staging' }));
-  const stagingIsBoundMs = Date.now();
+  await interrupt('staging', () => site.restartAgent('staging', 'new'));
   await loadGoesOn(site, programs);
 
   for (const language of languages) {
@@ -220,9 +198,6 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
     await Promise.all(replaced.map((program) => site.stop(program)));
   }
 
-  // The last step removes the default environment.
-  await restartMembers(memberNames, {});
-  const productionIsBoundMs = Date.now();
   // When an instance without heartbeats is unhealthy, the others would be too if their heartbeats did not count.
   await site.send('POST', 'services', registration('silent', 'silent', { ttl }));
   await expectWorking('new-programs');
@@ -239,13 +214,6 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
     acknowledged('register').filter((id) => !records.some((record) => record.id === id));
   const changes = readChanges().flatMap(({ event, record }) => (record ? { event, ...record } : []));
   const keys: string[] = await site.send('GET', 'kv/written/?keys');
-  const boundFromMs = {
-    'staging-unchanged': stagingIsBoundMs,
-    'production-unchanged': productionIsBoundMs,
-    // While the members' default is `all`, a production without a label has no claim, as in the old release.
-    'production-python-new pg': productionIsBoundMs,
-    'production-python-old': Number.POSITIVE_INFINITY,
-  };
   const isExpected = ({ event, name, id, status }: (typeof changes)[number]) =>
     status === 'up' || ['manifest', 'silent'].includes(name) || (event === 'deregistered' && id.endsWith('-old'));
   const broken = {
@@ -255,7 +223,7 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
     disturbedInstances: changes.filter((change) => !isExpected(change)),
     secondHolders: secondHolders(journal),
     repeatedPosts: postsNotReceivedOnce(journal),
-    crossings: crossings(journal, boundFromMs),
+    crossings: crossings(journal),
     failures: unexcusedFailures(journal, outages),
     endedPrograms: site.ended,
   };
@@ -264,5 +232,4 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
     'is held by sleep',
   );
   expect(await site.command('new', ['status']).catch((error) => error.stdout)).toContain(`level ${latestLevel}`);
-  expect(await askDoctor(site)).toEqual([]);
 });

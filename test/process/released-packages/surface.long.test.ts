@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { buildPackage, compiler } from './packages.ts';
-import { entryPoints, exportsOf, generic, removedExports, surface } from './surface.ts';
+import { entryPoints, exportsOf, generic, surface } from './surface.ts';
 
 /** @returns what a program of Node.js prints, even if it fails */
 async function outputOf(parameters: readonly string[], cwd: string): Promise<string> {
@@ -40,35 +40,13 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
 declare function none<T extends never>(): void;
 `;
 
-const removedLines = removedExports.flatMap((name) =>
-  ['declares', 'has'].map((verb) => `client/grpc/index ${verb} ${name}`),
-);
-
-/** The changelog announces these new defaults. The first one now depends on the member's address. */
-const changedDefaults: Readonly<Record<string, string>> = {
-  '--secure MANIFEST_SECURE default `false`': '--secure MANIFEST_SECURE default ',
-  '--mass-silence-grace MANIFEST_MASS_SILENCE_GRACE default `0`':
-    '--mass-silence-grace MANIFEST_MASS_SILENCE_GRACE default `600`',
-};
-
-/** The paths of the removed fields, as a union of types. */
-const removedFields = [
-  ').hold',
-  'WatchCallOptions.hold',
-  '.unanswered',
-  'RegistryCalls.environment',
-  '.calls.environment',
-]
-  .map((end) => `\`\${string}${end}\``)
-  .join(' | ');
-
 describe('the latest release', () => {
   test.each(Object.entries(surface))('still has its %s', async (_, linesOf) => {
     const old = new Set(await linesOf(await buildPackage(latestRelease)));
-    const current = new Set([...(await linesOf(projectDirectory)), ...removedLines]);
+    const current = new Set(await linesOf(projectDirectory));
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
-    expect([...old].filter((line) => !isDemand(line) && !current.has(changedDefaults[line] ?? line))).toEqual([]);
+    expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
     // A call or a command that existed must not need more than it did.
     const ownerOf = (line: string) => line.replace(/^required |(\(| argument | --).*/g, '');
     expect([...current].filter((line) => isDemand(line) && !old.has(line) && old.has(ownerOf(line)))).toEqual([]);
@@ -92,13 +70,11 @@ describe('the latest release', () => {
     const lines = entryPoints.flatMap((entry, i) => [
       `import type * as Old${i} from './old/${entry}.js';`,
       `import type * as New${i} from '${join(projectDirectory, 'dist', entry)}.js';`,
-      ...exportsOf(join(old, `dist/${entry}.d.ts`))
-        .filter((name) => !removedExports.includes(name))
-        .map((name) => {
-          const of = (side: string) =>
-            `${/^[a-z]/.test(name) ? 'typeof ' : ''}${side}${i}.${name}${generic.test(name) ? '<string>' : ''}`;
-          return `none<Exclude<Lost<${of('Old')}, ${of('New')}, '${name}'>, ${removedFields}>>();`;
-        }),
+      ...exportsOf(join(old, `dist/${entry}.d.ts`)).map((name) => {
+        const of = (side: string) =>
+          `${/^[a-z]/.test(name) ? 'typeof ' : ''}${side}${i}.${name}${generic.test(name) ? '<string>' : ''}`;
+        return `none<Lost<${of('Old')}, ${of('New')}, '${name}'>>();`;
+      }),
     ]);
     writeFileSync(join(directory, 'compare.ts'), [lostType, ...lines].join('\n'));
     const flags = '--noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --types node'.split(' ');

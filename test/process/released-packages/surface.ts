@@ -13,12 +13,6 @@ export const entryPoints = ['client/index', 'client/grpc/index', 'testing/index'
 /** These exported types need an argument. */
 export const generic = /^(Read(Response|Answer)|Resolved)$/;
 
-/** The changelog announces that these names are gone. The user docs of the latest release show none of them. */
-export const removedExports: readonly string[] = [
-  ...['ManifestGrpcClient', 'GrpcClientOptions', 'ClientCallOptions', 'Hold', 'ReadAnswer', 'RegistryService'],
-  ...['ClusterService', 'CallOptions', 'ReadOptions', 'StatusOptions', 'WatchOptions'],
-];
-
 function textsIn(directory: string, pattern: RegExp): string[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((name) => pattern.test(name))

@@ -10,7 +10,7 @@ import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { temporaryDirectory } from '../programs/program.ts';
 import { buildPackage, compiler } from './packages.ts';
-import { entryPoints, exportsOf, generic, removedExports } from './surface.ts';
+import { entryPoints, exportsOf, generic } from './surface.ts';
 
 const run = promisify(execFile);
 
@@ -65,22 +65,14 @@ test('the program compiles with the packages that npm packs', async () => {
 /** These types are or contain classes with private fields, which are never compatible between two builds. */
 const nominal = /^(Manifest\w*Client|RegistryCalls|ServiceView|HeldLock|KeptRegistration|RunningService)$/;
 
-/** The changelog announces that a problem needs the verdict which every member of the latest release sends. */
-function builtType(type: string, old: string): string {
-  const problem = `(${old}.Problem & { readonly verdict: NonNullable<${old}.Problem['verdict']> })`;
-  if (type === 'Overview') return `Omit<${old}.Overview, 'problems'> & { readonly problems: readonly ${problem}[] }`;
-  return type === 'Problem' ? problem : `${old}.${type}`;
-}
-
 test('each value that a program has built for a released type still fits that type', async () => {
   const [project, release] = [createProject(), await buildPackage(latestRelease)];
   const lines = entryPoints.flatMap((entry, at) => {
     const names = exportsOf(join(release, `dist/${entry}.d.ts`)).filter((name) => /^[A-Z]/.test(name));
     const conversions = names
       .filter((name) => !nominal.test(name))
-      .filter((name) => entry !== 'client/grpc/index' || !removedExports.includes(name))
       .map((name) => (generic.test(name) ? `${name}<string>` : name))
-      .map((type) => `(value: ${builtType(type, `Old${at}`)}): New${at}.${type} => value;`);
+      .map((type) => `(value: Old${at}.${type}): New${at}.${type} => value;`);
     return [
       `import type * as Old${at} from '${join(release, 'dist', entry)}.js';`,
       `import type * as New${at} from '${join(projectDirectory, 'dist', entry)}.js';`,

@@ -130,7 +130,7 @@ export class Installation {
     return [...this.#running].flatMap(([name, { isRunning }]) => (isRunning ? [] : name));
   }
 
-  restartMember(name: MemberName, release: Release, env: Variables = {}): Promise<Daemon> {
+  restartMember(name: MemberName, release: Release): Promise<Daemon> {
     return this.restart(name, name, this.commandLine(release, ['serve', '--data-dir', 'data']), {
       ...patientRequests,
       MANIFEST_NODE_ID: name,
@@ -139,17 +139,17 @@ export class Installation {
       MANIFEST_CLUSTER_SECRET: clusterSecret,
       // Each release must also start from a snapshot.
       MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200',
-      ...(this.isSecured && { MANIFEST_SECURE: 'true' }),
-      ...env,
+      ...(this.isSecured ? { MANIFEST_SECURE: 'true' } : { MANIFEST_ANONYMOUS: 'write' }),
     });
   }
 
   /** The host's `pg` has no environment in production. Its check probes the agent itself, so no database is needed. */
-  restartAgent(host: 'production' | 'staging', release: Release, env: Variables = {}): Promise<Daemon> {
+  restartAgent(host: 'production' | 'staging', release: Release): Promise<Daemon> {
     const meta = host === 'staging' ? { manifest_environment: 'staging' } : {};
     const service = { name: 'pg', port: 5432, meta, check: { tcp: '127.0.0.1:8500', interval: '2s' } };
     const file = this.hosts[host].write('agent.json', { service });
     const command = this.commandLine(release, ['agent', '--config-file', file, '--data-dir', 'agent']);
+    const env = host === 'staging' ? { MANIFEST_ENVIRONMENT: host } : {};
     return this.restart(`${host}-agent`, host, command, { ...this.reach(`${host}-agent`), ...env });
   }
 
