@@ -29,8 +29,6 @@ const joinRequest = z.object({
   nodeId: nodeName.optional(),
   /** The address at which the other members reach the new member. */
   address: z.string().refine(isHostAndPort),
-  /** A new member always sets this, because an inviter of 0.8.0 passes on its DNS port only then. */
-  canMoveDns: z.boolean().optional(),
 });
 
 export type JoinRequest = z.infer<typeof joinRequest>;
@@ -47,10 +45,10 @@ export interface Admission {
   readonly authTokens: readonly string[] | null;
   /** Further options of `serve`, by name. */
   readonly options: NamedOptions;
-  /** Without this field, a new member warns that it may lack options of its cluster. */
-  readonly hasAllOptions?: true;
+  /** Without this field, a new member of 0.9.0 warns that it may lack options of its cluster. */
+  readonly hasAllOptions: true;
   /** The REST port of the inviter. A new member on the same machine derives its DNS port from it. */
-  readonly restPort?: number;
+  readonly restPort: number;
 }
 
 /** Issues the invitations of one member, and admits the new members that present an invitation. */

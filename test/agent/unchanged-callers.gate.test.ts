@@ -100,13 +100,10 @@ describe('h2ping', () => {
     expect(records.flatMap(({ interfaces }) => Object.keys(interfaces))).toEqual(['TCP', 'TCP', 'TCP']);
   });
 
-  test.each([
-    [15, false],
-    [16, true],
-  ])('is accepted on each path at feature level %i: %s', async (featureLevel, isAccepted) => {
+  test('is accepted on each path', async () => {
     const probed: object[] = [];
     const probe = async (check: object) => ({ status: 'passing' as const, output: String(probed.push(check)) });
-    const member = await startMember(probe, undefined, {}, { featureLevel });
+    const member = await startMember(probe);
     onTestFinished(member.stop);
     const json = { 'content-type': 'application/json' };
     const send = (method: string, path: string, body: object) =>
@@ -121,13 +118,7 @@ describe('h2ping', () => {
         checks: [{ id: 'c', name: 'c', notes: '', kind: 'h2ping', status: 'passing', output: '', of_node: true }],
       }),
     ];
-    expect(responses.map(({ ok }) => ok)).toEqual(Array(3).fill(isAccepted));
-    if (!isAccepted) {
-      expect(await responses[0]?.text()).toContain('when all members run a release');
-      // An agent takes the status 503 for an outage, and would not report the cause.
-      expect([responses[2]?.status, await responses[2]?.text()]).toEqual([400, expect.stringContaining('h2ping')]);
-      return;
-    }
+    expect(responses.map(({ ok }) => ok)).toEqual([true, true, true]);
     await expect.poll(() => probed).toContainEqual(expect.objectContaining({ type: 'h2ping', target: '127.0.0.1:2' }));
     await expect.poll(() => probed).toContainEqual(expect.objectContaining({ target: '127.0.0.1:3', tls: true }));
   });

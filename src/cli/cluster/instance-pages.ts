@@ -3,20 +3,15 @@ import { allEnvironments } from '../../shared/replicated/environment-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import type { StatusView } from './member-views.ts';
 
-/**
- * Reads the instances of all environments page by page. `isFiltered` is true if the token may read only some.
- * @param datacenter the regions to read, if not only the local one
- */
+/** Reads the instances of all environments page by page. */
 export async function forEachInstance(
   { member, options }: StatusView,
   visit: (record: InstanceRecord) => void,
-  datacenter?: string,
-): Promise<{ readonly isFiltered: boolean }> {
+): Promise<void> {
   for (let cursor: string | undefined; ;) {
-    const query = { include_environment: allEnvironments, datacenter, limit: maxLimit, cursor };
-    const { value, filtered } = await member.list(query, options);
+    const { value } = await member.list({ include_environment: allEnvironments, limit: maxLimit, cursor }, options);
     for (const record of value.instances) visit(record);
-    if (value.next === null) return { isFiltered: filtered === true };
+    if (value.next === null) return;
     cursor = value.next;
   }
 }

@@ -7,8 +7,6 @@ import type { StatusView } from './member-views.ts';
 import { metaChecks } from './meta-checks.ts';
 import { nameChecks } from './name-checks.ts';
 import { secretChecks } from './secret-checks.ts';
-import { updateChecks } from './updated-instances.ts';
-import { upgradeChecks } from './upgrade-checks.ts';
 
 /**
  * Returns the findings of `doctor` about the registered services.
@@ -21,8 +19,6 @@ export async function checkServices(asked: StatusView, api: ConsulApi, limitMs: 
     ...(await nameChecks(api)),
     ...(await secretChecks(asked)),
     ...(await findNotChecked(asked)),
-    ...(await upgradeChecks(asked, api)),
-    ...(await updateChecks(asked, api)),
   ];
 }
 

@@ -7,7 +7,6 @@ import { redeem } from '../../consensus/transport/tls/invitations.ts';
 import { isEveryInterface } from '../../server/config/addresses.ts';
 import { parseConfig } from '../../server/config/config-file.ts';
 import { gatherOptions } from '../../server/config/given-options.ts';
-import { earlierReleaseNote } from '../../server/config/inheritance.ts';
 import { type OptionSpec, optionTable } from '../../server/config/option-table.ts';
 import type { MemberOptions } from '../../server/config/options.ts';
 import { renderPeers } from '../../server/config/peers.ts';
@@ -138,7 +137,7 @@ export class InvitedMember {
       beforeSpending();
       if (!isHostGiven || isEveryInterface(ownHost)) ownHost = stableAddress(localAddress);
       ownAddress = flags.peerAddress ?? endpointText({ host: ownHost, port: options.peerPort });
-      return { nodeId: given.get('node-id')?.text, address: ownAddress, canMoveDns: true };
+      return { nodeId: given.get('node-id')?.text, address: ownAddress };
     })) as Admission;
     const { nodeId, inviter, clusterSecrets } = admission;
     const authTokens = options.authTokens ?? admission.authTokens;
@@ -159,25 +158,25 @@ export class InvitedMember {
       join: true,
       peers: renderPeers(new Map(Object.entries({ ...admission.peers, [inviter]: address, [nodeId]: ownAddress }))),
     };
-    const notes = [admission.hasAllOptions ? null : earlierReleaseNote('invitation', stored, this.config)];
+    const notes: string[] = [];
     if (stored['dns-port'] && !given.has('dns-port')) {
       const { restPort, grpcPort, peerPort } = options;
       const place = {
         inherited: Number(stored['dns-port']),
         host: String(stored.host ?? options.host),
         ownPorts: [restPort, grpcPort, peerPort],
-        offset: restPort - (admission.restPort ?? restPort),
+        offset: restPort - admission.restPort,
       };
       const { port, warning } = await chooseDnsPort(place, this.config);
       stored['dns-port'] = port;
-      notes.push(warning);
+      if (warning) notes.push(warning);
     }
     // Paths are stored as absolute paths, because later starts can have another working directory.
     for (const name of pathFlags) if (stored[name]) stored[name] = resolve(String(stored[name]));
     writeSecretFile(secretFileIn(options.dataDir), clusterSecrets);
     if (!given.has('auth-token-file') && authTokens) writeSecretFile(tokenFile, authTokens);
     this.#write(stored);
-    return notes.filter((note) => note !== null);
+    return notes;
   }
 
   /**

@@ -64,7 +64,7 @@ function aboutOptions({ origin, stored, file, hasConfig }: Restored): string | n
   }
   // Backups of earlier releases cannot be compared option by option, because they also list options that had their
   // default.
-  if (!origin.hasAllOptions) return earlierReleaseNote('backup', stored, file);
+  if (!origin.hasAllOptions) return earlierReleaseNote(stored, file);
   const implied = ['rejoin', ...('tls-cert' in stored ? ['tls'] : []), ...(isSecured(stored) ? ['secure', 'tls'] : [])];
   const isSet = (name: string): boolean => name in stored || implied.includes(name);
   const lost = Object.entries(origin.options).filter(([name]) => isInherited(name) && !isSet(name));

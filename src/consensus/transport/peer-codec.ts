@@ -139,9 +139,6 @@ function toWire(message: PeerMessage): Fields {
       };
     case 'member-report':
       return { ...message, leaderId: message.leaderId ?? '' };
-    case 'introduction':
-      // A request with a role is sent without `joins`, because older releases would ignore the role and add a voter.
-      return { ...message, joins: message.joins && !message.role };
     default:
       return message as unknown as Fields;
   }
@@ -173,6 +170,7 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'introduction':
       if (fields.membership && memberIds(fields.membership as Membership).length > maxMembers)
         throw new Error(`An introduction names more than ${maxMembers} members.`);
+      // A member of 0.9.0 sends a role without `joins`.
       return message(fields.role ? { joins: true } : {});
     case 'forward-commands':
     case 'forward-rejected':

@@ -157,8 +157,6 @@ export interface MemberReport {
   readonly dataFindings: readonly ReportedFinding[];
   /** Problems with clients that the sender rejects. */
   readonly clientFindings: readonly ReportedFinding[];
-  /** The text of `clientFindings`. Members of 0.8.0 ignore those findings if this text is empty. */
-  readonly clientAdvice: string;
   /** The member that leaves the cluster when the sender gets its vote; empty for none. */
   readonly replaces: string;
   readonly drained: boolean;

@@ -10,7 +10,7 @@ import type { MemberContext } from './member-context.ts';
 import type { MemberSettings } from './settings.ts';
 
 /** The level of the oldest release that can be a peer. The advice `peer-too-old` names that release. */
-export const lowestRunningLevel = 15;
+export const lowestRunningLevel = 16;
 
 type Context = Pick<MemberContext, 'settings' | 'state'>;
 

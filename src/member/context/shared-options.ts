@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 
 /**
  * A cluster works if these options differ between members, and an operator may intend that. So a difference causes a
@@ -49,16 +48,6 @@ export function digestsOf(values: Readonly<Record<(typeof sharedOptions)[number]
       .digest()
       .readUInt32BE(),
   );
-}
-
-/**
- * Returns the hashes that a member reports. Members below the level of `graceMarks` have another default of
- * `mass-silence-grace`, so that option would raise an alert throughout a correct upgrade.
- */
-export function comparedDigests(digests: readonly number[], featureLevel: number): readonly number[] {
-  return capabilitiesAt(featureLevel).graceMarks
-    ? digests
-    : digests.slice(0, sharedOptions.indexOf('mass-silence-grace'));
 }
 
 /** Returns the options whose hashes differ between two members. An option that only one of them reports is ignored. */

@@ -125,8 +125,8 @@ export class GuardedDrains {
   }
 
   #withImpliedMinimums(request: NodeMaintenanceUpdate, services: NodeServices): NodeServices {
-    const { catalog, position } = this.#context.state;
-    if (!request.restart || !position.has.serviceMinimums) return services;
+    if (!request.restart) return services;
+    const { catalog } = this.#context.state;
     const instances = instancesOfNode(catalog, request.node);
     return services.map((service) => {
       const ids = instances.filter(({ name }) => name === service.name).map(({ id }) => id);

@@ -13,8 +13,6 @@ import type { ServedOptions } from '../../shared/model/service.ts';
 import { parseRegistration } from '../../shared/model/validation/instance-requests.ts';
 import type { Following, Subscriber } from '../../shared/model/xds/following.ts';
 import { type CheckUpdate, type Compat, keyOfNodeInstance } from '../../shared/replicated/consul/compat.ts';
-import { invalidField } from '../../shared/replicated/errors.ts';
-import { capabilitiesAt } from '../../shared/replicated/feature-levels.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import type {
@@ -114,10 +112,6 @@ export class LocalCompat implements CompatService {
   }
 
   async registerHosted({ body, own }: HostedRegistration, options: WriteOptions): Promise<void> {
-    const { pingChecks } = capabilitiesAt(this.#context.state.position.featureLevel);
-    // An agent would take the usual refusal of a newer feature for an outage, and repeat the write in silence.
-    if (!pingChecks && own.compat.consul.checks.some(({ kind }) => kind === 'h2ping'))
-      throw invalidField('checks', 'An h2ping check works when all members run a release that has it. Upgrade them.');
     const parsed = parseRegistration(body, this.#context.settings.ttlPolicy, (name) =>
       this.#parts.registrations.makeId(name),
     );

@@ -25,7 +25,6 @@ import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import { supportedLevelOf } from '../context/running-level.ts';
-import { comparedDigests } from '../context/shared-options.ts';
 import { normalLeaseClock } from '../leases/lease-clock-monitor.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import type { Quotas } from '../log/quotas.ts';
@@ -248,15 +247,13 @@ export class LocalCluster implements ClusterService, Reports {
       unconnected: memberIds(raft.membership).filter((id) => facilities.transport.problemWith(id) !== null),
       diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < snapshots.reserveBytes,
       featureLevel: supportedLevelOf(settings),
-      optionDigests: comparedDigests(settings.optionDigests ?? [], state.position.featureLevel),
+      optionDigests: settings.optionDigests ?? [],
       failovers: this.#recent(this.#failoversAtMs).length,
       restarting: this.#reports.others.flatMap(([id, { restartsAtMs }]) =>
         this.#recent(restartsAtMs).length > usualRestarts ? id : [],
       ),
       dataFindings,
-      // The advice lacks the omissions, because they would make members of 0.8.0 overlook the problems of others.
       clientFindings: [...clientFindings, ...this.#parts.local.subscribers.omissions.findings],
-      clientAdvice: adviceOf(clientFindings) ?? '',
       replaces: settings.replaces ?? '',
       drained: this.drained,
       leaseClock: leases.report,

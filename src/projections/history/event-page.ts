@@ -9,7 +9,7 @@ import { isKept, type Omission, omissionsIn, withPlaceholders } from './omitted-
  * The text format of stored events. A page begins with `blockMark` and one line with the own values of all its events. One
  * block with their instances follows (`instance-blocks.ts`).
  *
- * Old histories, and the pages that members of 0.8.0 send, are in lines instead. Each event has one JSON line with its own
+ * Old histories are in lines instead. Each event has one JSON line with its own
  * values, and one line with its instance. A third line has the instance before the change, if there was one and it differs.
  * If only the status differs, a compact page has `{}` in place of the registration in that third line.
  *

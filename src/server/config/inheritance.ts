@@ -26,23 +26,16 @@ export function inheritedOptionsOf(options: MemberOptions): NamedOptions {
   return inherited;
 }
 
-/** Clients notice if a member lacks these options, and the invitations and backups of earlier releases do not contain them. */
+/** Clients notice if a member lacks these options, and the backups of earlier releases do not contain them. */
 const omittedEarlier: readonly OptionName[] = ['dns-port', 'allowed-hosts'];
 
-/**
- * Warns that a member may lack options of its cluster. Returns `null` if the operator has set these options.
- * @param source "invitation" or "backup"
- */
-export function earlierReleaseNote(
-  source: string,
-  stored: Readonly<Record<string, unknown>>,
-  file: string,
-): string | null {
+/** Warns that a restored member may lack options of its cluster. Returns `null` if the operator has set these options. */
+export function earlierReleaseNote(stored: Readonly<Record<string, unknown>>, file: string): string | null {
   const missing = omittedEarlier.filter((name) => !(name in stored));
   if (missing.length === 0) return null;
   const dns = missing.includes('dns-port') ? 'This member serves no DNS. ' : '';
   return (
-    `note: the ${source} is from an earlier release, which does not pass on ${missing.join(', ')}, log-level, or the options for snapshots and requests. ` +
+    `note: the backup is from an earlier release, which does not pass on ${missing.join(', ')}, log-level, or the options for snapshots and requests. ` +
     `${dns}If the cluster uses such options, add them to ${file}. They apply from the next start of this member.`
   );
 }

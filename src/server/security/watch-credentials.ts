@@ -33,7 +33,7 @@ export function watchCredentials(
       ...certificateFindings(nodeId, expiringCertificate(tls?.chain() ?? [], Date.now())),
       ...(failing.length > 0 ? [finding('issuer-without-keys', [nodeId], failing)] : []),
       ...(outdated.length > 0 ? [finding('issuer-keys-outdated', [nodeId], outdated)] : []),
-      // This finding has no code of its own, because members of 0.8.0 would take it for a problem with data.
+      // This finding has no code of its own, because members of 0.9.0 would take it for a problem with data.
       ...(down.length > 0 ? [finding('issuer-keys-outdated', [nodeId], down, true)] : []),
       ...(withoutSecret.length > 0 ? [finding('issuer-without-secret', [nodeId], withoutSecret)] : []),
     ];

@@ -28,8 +28,7 @@ export const embeddedCheckFields = names(
 
 export const standaloneCheckFields = [...names('ID', scope), ...embeddedCheckFields];
 
-/** The command `import consul` of 0.8.0 sends the whole definition of a TTL check as its update. */
-export const checkUpdateFields = names('Status Output', 'CheckID Name Notes TTL');
+export const checkUpdateFields = names('Status Output');
 
 export const weightsFields = names('Passing Warning');
 export const portFields = names('Name Port Default');

@@ -21,13 +21,9 @@ export const levelFor = {
 
   /** An instance can have health checks, can be permanent, and can come from Consul's API. */
   checks: 8,
-  /** A drain can be the maintenance mode of Consul's API, which has a reason. */
-  consulMaintenance: 8,
   /** The state tracks the revision of each service's last change, for the indexes of Consul's API. */
   lastChanges: 8,
 
-  /** A check can have thresholds, and a timeout that is longer than its interval. */
-  extendedChecks: 9,
   /** After a cold start, a check that was critical counts as never checked, so its instance gets no traffic. */
   uncheckedAfterColdStart: 9,
   /** Consul's maintenance mode can take over a drain that has no reason. */
@@ -36,10 +32,6 @@ export const levelFor = {
   reasons: 9,
   /** The state has a journal with the events of the registry itself, such as elections. */
   clusterEvents: 9,
-  /** A command can be limited to the environments of its caller. */
-  environmentLimits: 9,
-  /** A token can be limited to environments, and can have rights on backups, keys and sources. */
-  extendedRights: 9,
   /** The state has the audit of admin operations. */
   audit: 9,
   /** The state has the keys of Consul's API. */
@@ -57,14 +49,10 @@ export const levelFor = {
   instanceBlocks: 10,
   /** A transaction of keys can have 128 operations, and can use `get-or-empty`. */
   largeTransactions: 10,
-  /** The revocation of a lock names its caller and a fencing token. */
-  namedRevocations: 10,
   /** A copy from a peer region satisfies the option `validate-dependencies`. */
   copiedDependencies: 10,
   /** The candidates without an environment take part in the election of production. */
   mergedElections: 10,
-  /** A host agent can register instances, and report the results of their checks. */
-  hostedInstances: 10,
   /** A drain records its holders and its beginning, and is refused if it would leave a service below its `min_up`. */
   guardedDrains: 10,
   /** One command drains all instances of a node. */
@@ -88,8 +76,6 @@ export const levelFor = {
   massSilence: 11,
   /** The state remembers which nodes have lost a lock, so that no former primary is presumed to be up. */
   lostLocks: 11,
-  /** The state has the external nodes of Consul's catalog, and the definitions of their checks. */
-  externalNodes: 11,
   /** A cluster that is founded with this capability shows Consul's clients indexes that fit into 32 bits. */
   smallIndexes: 11,
   /** The rights of a token can be updated. */
@@ -145,18 +131,10 @@ export const levelFor = {
   distinctHolders: 16,
   /** Snapshots store the claims of environments that outlast the instances of a service. */
   keptClaims: 16,
-  /** Members exchange the failed calls across a boundary, and count them only for the caller. */
-  crossingCalls: 16,
-  /** The drain of a node can have a separate minimum for each service, such as the one that a restart implies. */
-  serviceMinimums: 16,
   /** Each claim, session and leadership of a restored backup blocks its own lock for its ttl. */
   restoredHolders: 16,
   /** An instance without checks is marked while only the grace of a mass silence keeps it. */
   graceMarks: 16,
-  /** A registration notes which targets of its checks are explicit, although an interface yields them too. */
-  explicitTargets: 16,
-  /** A check can be an HTTP/2 ping, whether the members or a host agent run it. */
-  pingChecks: 16,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -113,7 +113,7 @@ export interface CommandCodec<C extends Command, Field extends keyof WireBodies>
   readonly field: Field;
   /** The feature level that introduced the type (`levelFor` in `feature-levels.ts`). */
   readonly level: number;
-  /** Returns the level that one command needs, for a type that later levels have extended. */
+  /** Returns the level that one command needs, for a type that a level above `lowestRunningLevel` extends. */
   readonly levelOfContent?: (command: C) => number;
   readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
   readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: CommandSender) => C;

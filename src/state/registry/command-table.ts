@@ -2,8 +2,8 @@
 
 import type { AuditReport } from '../../shared/replicated/access/audit.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/replicated/checks/checks.ts';
-import { firstLevel, levelFor } from '../../shared/replicated/feature-levels.ts';
-import { checkOperations, fitsOlderReleases } from '../../shared/replicated/keys/transactions.ts';
+import { levelFor } from '../../shared/replicated/feature-levels.ts';
+import { checkOperations } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
 import { checkSourcedRegistration } from '../../shared/replicated/sources/source-puts.ts';
 import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
@@ -68,7 +68,6 @@ const table: Table = {
   deregister: {
     field: 'deregister',
     level: levelFor.instances,
-    levelOfContent: ({ reason }) => (reason === undefined ? firstLevel : levelFor.reasons),
     toWire: ({ name, id, leaseId, reason }) => ({ name, id, leaseId: leaseId ?? 0, ...(reason && { reason }) }),
     fromWire: ({ name, id, leaseId, reason }, requested) => ({
       type: 'deregister',
@@ -86,7 +85,6 @@ const table: Table = {
   expire: {
     field: 'expire',
     level: levelFor.instances,
-    levelOfContent: ({ items }) => (items.some(({ to }) => to === 'presumed') ? levelFor.massSilence : firstLevel),
     toWire: ({ term, items }) => ({
       term,
       items: items.map(({ leaseId, heartbeatIndex, to }) => ({
@@ -110,8 +108,6 @@ const table: Table = {
   'open-term': {
     field: 'openTerm',
     level: levelFor.instances,
-    levelOfContent: ({ leader, leaderlessMs, members }) =>
-      (leader ?? leaderlessMs ?? members) === undefined ? firstLevel : levelFor.clusterEvents,
     toWire: termOpening,
     fromWire: (body) => ({ type: 'open-term', ...termOpening(body) }),
     check: null,
@@ -119,7 +115,6 @@ const table: Table = {
   'note-cluster': {
     field: 'noteCluster',
     level: levelFor.clusterEvents,
-    levelOfContent: ({ silence }) => (silence ? levelFor.massSilence : levelFor.clusterEvents),
     toWire: ({ members = [], slowClock = null, silence = null }) => ({ members, slowClock, silence }),
     fromWire: ({ members, slowClock, silence }) => ({
       type: 'note-cluster',
@@ -190,7 +185,6 @@ const table: Table = {
   'transact-keys': {
     field: 'transactKeys',
     level: levelFor.keys,
-    levelOfContent: ({ operations }) => (fitsOlderReleases(operations) ? levelFor.keys : levelFor.largeTransactions),
     toWire: ({ operations, quota }) => ({ operations, maxKeys: quota.keys, maxBytes: quota.bytes }),
     fromWire: ({ operations, maxKeys, maxBytes }) => ({
       type: 'transact-keys',

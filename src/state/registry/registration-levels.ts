@@ -1,15 +1,10 @@
-import { type Check, isProbed } from '../../shared/replicated/checks/checks.ts';
-import { levelFor } from '../../shared/replicated/feature-levels.ts';
+import type { Check } from '../../shared/replicated/checks/checks.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import { fields, levelOfCheckField, optionalStoredFields } from '../../shared/replicated/stored/fields.ts';
 
-/** Returns the lowest feature level at which a cluster can store the registration. */
+/** Returns the feature level of the newest field in the registration and its checks. */
 export function levelOfRegistration(registration: Registration): number {
-  const consul = registration.compat?.consul;
-  let level = consul?.hosted ? levelFor.hostedInstances : fields.name.level;
-  if (consul?.external || consul?.checks?.some(({ shown }) => shown)) level = levelFor.externalNodes;
-  if (registration.origin?.explicit) level = levelFor.explicitTargets;
-  if (consul?.checks?.some(({ kind }) => kind === 'h2ping')) level = Math.max(level, levelFor.pingChecks);
+  let level: number = fields.name.level;
   for (const name of optionalStoredFields) {
     if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
   }
@@ -17,7 +12,5 @@ export function levelOfRegistration(registration: Registration): number {
 }
 
 function levelOfCheck(check: Check): number {
-  const levels = (Object.keys(check) as (keyof Check)[]).map((name) => levelOfCheckField[name]);
-  if (check.type === 'h2ping') levels.push(levelFor.pingChecks);
-  return Math.max(...levels, isProbed(check) && check.timeout > check.interval ? levelFor.extendedChecks : 0);
+  return Math.max(...(Object.keys(check) as (keyof Check)[]).map((name) => levelOfCheckField[name]));
 }

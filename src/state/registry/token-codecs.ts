@@ -76,12 +76,6 @@ export const tokenCodecs: Pick<Table, (TokenCommand | NodeInvitationCommand)['ty
   'create-token': {
     field: 'createToken',
     level: levelFor.tokens,
-    levelOfContent: ({ environments, read_services, backup, read_keys, write_keys, sources, node }) => {
-      if (read_services) return levelFor.limitedReaders;
-      if (node) return levelFor.nodeLimits;
-      const isExtended = environments || backup || read_keys?.length || write_keys?.length || sources?.length;
-      return isExtended ? levelFor.extendedRights : levelFor.tokens;
-    },
     toWire: ({ name, hash, validMs, ...rights }) => tokenToWire(name, hash, rights, validMs ?? 0),
     fromWire: (token, requested) => ({
       type: 'create-token',
@@ -99,7 +93,6 @@ export const tokenCodecs: Pick<Table, (TokenCommand | NodeInvitationCommand)['ty
   'update-token': {
     field: 'updateToken',
     level: levelFor.tokenUpdates,
-    levelOfContent: ({ read_services }) => (read_services ? levelFor.limitedReaders : levelFor.tokenUpdates),
     toWire: ({ name, hash, updates, ...rights }) => ({ token: tokenToWire(name, hash, rights, 0), updates }),
     fromWire: ({ token, updates }, requested) => ({
       type: 'update-token',
@@ -130,7 +123,6 @@ export const tokenCodecs: Pick<Table, (TokenCommand | NodeInvitationCommand)['ty
   'invite-nodes': {
     field: 'inviteNodes',
     level: levelFor.nodeInvitations,
-    levelOfContent: ({ read_services }) => (read_services ? levelFor.limitedReaders : levelFor.nodeInvitations),
     toWire: ({ nodes, hash, validMs, uses, ca = '', creatorHash = '', secrets, ...rights }) => ({
       offer: tokenToWire(nodes, hash, rights, validMs),
       uses,

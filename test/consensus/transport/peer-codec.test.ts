@@ -44,6 +44,11 @@ describe('a batch that is encoded and decoded', () => {
     expect(decodeBatch(encode(...messages)).messages).toStrictEqual(messages);
   });
 
+  it('takes a role for a request to join, as a member of 0.9.0 means it', () => {
+    const bytes = wire.encode({ messages: [{ introduction: { role: 'standby', joins: false } }] });
+    expect(decodeBatch(bytes).messages).toMatchObject([{ role: 'standby', joins: true }]);
+  });
+
   it('keeps its envelope, and may be empty', () => {
     const batch = { sender, to, protocolVersion: 77, messages: [] };
     expect(decodeBatch(encodeBatch(batch))).toStrictEqual({ ...batch, unknownKinds: 0 });

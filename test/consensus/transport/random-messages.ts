@@ -228,7 +228,6 @@ const generators: Generators = {
     restarting: random.list(() => random.text()),
     dataFindings: random.list(() => ({ code: random.text(), members: [random.text()], message: random.text() })),
     clientFindings: random.list(() => ({ code: random.text(), members: [], message: random.text() })),
-    clientAdvice: random.text(),
     busiestClient: random.text(),
     testimonies: random.list(() => ({
       callerName: random.text(),

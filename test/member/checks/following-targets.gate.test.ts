@@ -17,24 +17,19 @@ const from = (address: string, hasToken = false) => ({ source: { address, hasTok
 const operator = from('10.0.9.9', true);
 
 /** The probes apply the real target rule, and connect to nothing. Only the host 10.0.0.3 is dead. */
-async function start(featureLevel?: number) {
+async function start() {
   const rule = new TargetRule([]);
   const judge = ({ target }: Check, registrant: Parameters<TargetRule['judge']>[1]) => {
     const host = endpointOf(target)?.host ?? '';
     return rule.judge({ host, address: host, membersOnPort: [] }, registrant);
   };
-  const running = await startMember(
-    async (check, registrant) => {
-      if (typeof judge(check, registrant) !== 'string') return { status: 'critical', output: 'not allowed' };
-      return {
-        status: check.target.includes('10.0.0.3') ? 'critical' : 'passing',
-        output: endpointOf(check.target)?.host ?? '',
-      };
-    },
-    undefined,
-    {},
-    featureLevel ? { featureLevel } : {},
-  );
+  const running = await startMember(async (check, registrant) => {
+    if (typeof judge(check, registrant) !== 'string') return { status: 'critical', output: 'not allowed' };
+    return {
+      status: check.target.includes('10.0.0.3') ? 'critical' : 'passing',
+      output: endpointOf(check.target)?.host ?? '',
+    };
+  });
   running.probes.vet = async (check, registrant) => judge(check, registrant);
   onTestFinished(running.stop);
   const { registry } = running.member;
@@ -78,8 +73,8 @@ test('healthy: a check stays if its interface is removed, and anybody can update
   expect(await targets()).toEqual(['http://10.0.0.1:81/up']);
 });
 
-test.each([undefined, 15])('derived targets follow, and are probed at once (level %s)', async (level) => {
-  const { add, update, targets, untilOutputs, instance, member } = await start(level);
+test('derived targets follow, and are probed at once', async () => {
+  const { add, update, targets, untilOutputs, instance, member } = await start();
   const derived: CheckBody[] = [
     { type: 'http' },
     { type: 'http', target: '/up?a=1' },

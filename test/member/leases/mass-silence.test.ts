@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
 import { nodeInstanceKey } from '../../../src/shared/replicated/consul/node-instance-key.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { instanceOf } from '../../../src/state/registry/catalog/packed-registration.ts';
 import { toRecord } from '../../../src/state/registry/catalog/views.ts';
@@ -16,9 +16,9 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) 
 class Hosts extends LeaseWorld {
   readonly #leases: { readonly host: number; readonly leaseId: number }[] = [];
 
-  constructor(graceSeconds: number, count = 6, featureLevel = levelFor.massSilence) {
+  constructor(graceSeconds: number, count = 6) {
     super(graceSeconds);
-    this.append({ type: 'raise-level', featureLevel });
+    this.append({ type: 'raise-level', featureLevel: latestLevel });
     for (const host of upTo(count)) this.add(host, { ...registration('svc', `i${host}`), candidate: true });
   }
 
@@ -151,13 +151,8 @@ test.each([
   expect(hosts.states()).toEqual(states);
 });
 
-test.each([
-  [false, levelFor.massSilence],
-  [true, levelFor.massSilence],
-  [false, levelFor.graceMarks],
-  [true, levelFor.graceMarks],
-])('the grace ends on time under a new leader (cold start: %s, level %i)', (isCold, level) => {
-  const hosts = new Hosts(200, 6, level);
+test.each([false, true])('the grace ends on time under a new leader (cold start: %s)', (isCold) => {
+  const hosts = new Hosts(200);
   hosts.addAgent(0);
   hosts.hear([], 100);
   hosts.lead(isCold);
@@ -170,7 +165,7 @@ test.each([
 });
 
 test('the grace marks the instances that only it keeps, also if the registry restarts before or during it', () => {
-  const hosts = new Hosts(600, 6, levelFor.graceMarks);
+  const hosts = new Hosts(600);
   hosts.addAgent(0);
   const markedAfter = (heard: readonly number[], seconds: number) => {
     hosts.hear(heard, seconds);
@@ -254,7 +249,7 @@ describe.each([false, true])('under a leader that is elected just after a lock e
 
 test('the end of a large preview is no mass silence, but a preview shares one with other hosts', () => {
   const silencesWhile = (heard: readonly number[]) => {
-    const hosts = new Hosts(300, 1, levelFor.furtherEnvironments);
+    const hosts = new Hosts(300, 1);
     for (const host of upTo(6))
       hosts.add(host + 1, registration('web', `i${host}`, { environment: 'pr-1-on-staging' }));
     hosts.hear(heard, 35);

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -100,4 +100,13 @@ test('an older member that joins a cluster of one gets no vote until it is upgra
   cluster.settingsOf.set('b', { featureLevel: newer, joins: true });
   await done(cluster.startWith(['a', 'b'], 'b'));
   await clock.until(() => cluster.member('a').status().membership.voters.length === 2, 'the vote of b');
+});
+
+test('a member refuses a command above the level of its cluster, and names the members that lack that level', async () => {
+  await start(levelFor.expectations - 1, ...ids);
+  await write(1);
+  await expect(done(cluster.member('a').registry.expect({ name: 'svc', count: 2 }))).rejects.toMatchObject({
+    code: 'service_unavailable',
+    message: 'This feature works when all members run a release that has it. Upgrade and start a, b and c.',
+  });
 });

@@ -2,8 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { changed, completed, memberIds } from '../../../src/consensus/raft/membership.ts';
 import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../../src/consensus/raft/types.ts';
 import { decodeMember, encodeMember, format, memberPath } from '../../../src/consensus/storage/member-file.ts';
-import { decodeBatch, encodeBatch } from '../../../src/consensus/transport/peer-codec.ts';
-import type { Introduction, PeerMessage } from '../../../src/consensus/transport/transport.ts';
+import type { PeerMessage } from '../../../src/consensus/transport/transport.ts';
 import { MembershipKeeper, memberRoleOf } from '../../../src/member/membership/membership-keeper.ts';
 import { membership } from '../../consensus/raft/harness/fixtures.ts';
 import { waitFor } from '../../harness/wait-for.ts';
@@ -96,16 +95,6 @@ describe('a standby', () => {
   test('is not added with an unknown role', () => {
     const { state } = leading(joiner('x', 'returning'), joiner('y', 'king' as LearnerRole));
     expect(state.members.learners).toEqual([]);
-  });
-
-  test('does not look like a new voter to an older release', () => {
-    const sender = { clusterId: 'test', nodeId: 's', incarnation: 'new' };
-    const message = { type: 'introduction', joins: true, role: 'standby' } as Introduction;
-    const bytes = Buffer.from(encodeBatch({ sender, to: 'a', protocolVersion: 1, messages: [message] }));
-    expect(decodeBatch(bytes).messages).toMatchObject([message]);
-    // An unknown field number hides the role.
-    bytes[bytes.indexOf('standby') - 2] = (15 << 3) | 2;
-    expect(decodeBatch(bytes).messages).toMatchObject([{ joins: false }]);
   });
 });
 

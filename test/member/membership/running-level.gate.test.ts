@@ -5,8 +5,8 @@ import { codesOf } from '../../shared/model/advice/codes.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
-/** These are the highest feature levels of 0.7.0, of 0.8.0, and of a release after it. */
-const [old, supported, newer] = [14, 15, 16];
+/** These are the highest feature levels of 0.8.0, of 0.9.0, and of a release after it. */
+const [old, supported, newer] = [15, 16, 17];
 
 const clock = new HandClock();
 let cluster = new MemoryCluster({}, clock);
@@ -59,7 +59,7 @@ function preventElectionOf(member: string, lost: readonly string[] = []): void {
     (from === member && type === 'pre-vote-request') || lost.includes(type) ? [] : [0];
 }
 
-test('old data is raised to level 15 while a member is missing, and higher only with that member', async () => {
+test('old data is raised to level 16 while a member is missing, and higher only with that member', async () => {
   await startOldCluster();
   await done(cluster.stop());
   await start(newer, 'a', 'b');
@@ -79,7 +79,7 @@ test('old data is raised to level 15 while a member is missing, and higher only 
 
 describe('one new member in a running old cluster', () => {
   const advice =
-    'a and b run a release before 0.8.0, so c does not work with them. Either upgrade all members to 0.8.0 first, one after the other, or stop all members and start them all with the new release.';
+    'a and b run a release before 0.9.0, so c does not work with them. Either upgrade all members to 0.9.0 first, one after the other, or stop all members and start them all with the new release.';
 
   test('changes nothing there, and says why it does not join', async () => {
     await startOldCluster();
@@ -147,7 +147,7 @@ test('new members found no cluster with an old member', async () => {
   await start(newer, 'b', 'c');
   await clock.pass(5_000);
   expect([...cluster.members.values()].map(({ clusterIdentity }) => clusterIdentity)).toEqual([null, null, null]);
-  await expect(register('b', 'refused')).rejects.toThrow('a runs a release before 0.8.0');
+  await expect(register('b', 'refused')).rejects.toThrow('a runs a release before 0.9.0');
   await restart(newer, 'a');
   await clock.until(() => cluster.leading !== undefined, 'a leader');
 });
@@ -159,14 +159,14 @@ test('an old member is not added to a cluster', async () => {
   await done(cluster.startWith(['a', 'b'], 'b'));
   await clock.pass(5_000);
   expect(cluster.member('a').status().membership).toMatchObject({ voters: ['a'], learners: [] });
-  expect(cluster.logged.join()).toContain('b runs a release before 0.8.0');
+  expect(cluster.logged.join()).toContain('b runs a release before 0.9.0');
 });
 
-test('a member writes nothing while a leader of 0.8.0 leaves the level low, and says what to do', async () => {
+test('a member writes nothing while a leader of 0.9.0 leaves the level low, and says what to do', async () => {
   await startOldCluster();
   const { lease_id } = await register('a', 'leased');
   await done(cluster.stop('c', 'b', 'a'));
-  // The release 0.8.0 raises the level only when all members run.
+  // The release 0.9.0 raises the level only when all members run.
   const next = vi.spyOn(LevelKeeper.prototype, 'next', 'get').mockReturnValue(undefined);
   preventElectionOf('b');
   await start(supported, 'a');

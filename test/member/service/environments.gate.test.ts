@@ -6,7 +6,6 @@ import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { InstanceCommand } from '../../../src/shared/replicated/machine.ts';
 import { parseTokenRequest } from '../../../src/shared/replicated/validation/token-request.ts';
-import { levelOf } from '../../../src/state/registry/levels.ts';
 import { RegistryWorld } from '../registry-world.ts';
 
 const key = { name: 'svc', id: 'one' };
@@ -159,15 +158,14 @@ test('the member itself still updates an instance that a limited token has regis
 
 describe('a token', () => {
   test.each([
-    [{ write: ['a', 'b'] }, 7, 'write a, b'],
-    [{ backup: false }, 7, 'read'],
-    [{ backup: true }, 9, 'backup'],
-    [{ read_services: ['a'] }, 14, 'read services a'],
-    [{ write: ['*'], environments: ['staging', 'staging'], backup: true }, 9, 'write * in staging; backup'],
-  ])('with %j needs level %i, and is listed as "%s"', async (rights, level, text) => {
+    [{ write: ['a', 'b'] }, 'write a, b'],
+    [{ backup: false }, 'read'],
+    [{ backup: true }, 'backup'],
+    [{ read_services: ['a'] }, 'read services a'],
+    [{ write: ['*'], environments: ['staging', 'staging'], backup: true }, 'write * in staging; backup'],
+  ])('with %j is listed as "%s"', async (rights, text) => {
     const { tokens } = (await worldWith()).registry;
     const request = parseTokenRequest({ name: 'ci', ...rights });
-    expect(levelOf({ type: 'create-token', ...request, hash: '', validMs: null })).toBe(level);
     await tokens.create(request, 'a'.repeat(64), 'ops');
     expect([...(await tokens.list()), ...(await tokens.changes())].map(rightsText)).toEqual([text, text]);
   });

@@ -74,7 +74,6 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   restarting: [],
   dataFindings: [],
   clientFindings: [],
-  clientAdvice: '',
   busiestClient: '',
   refusedHeartbeats: [],
   replaces: '',
@@ -855,12 +854,12 @@ test('a problem with the data of a member is known at the others, even after it 
 
 test('the status names another member that rejects clients, without an alert, while it runs', async () => {
   const rejected = { code: 'other', members: ['a'], message: 'a rejected a heartbeat.' };
-  cluster.heard('a', reportOf({ clientFindings: [rejected], clientAdvice: rejected.message }));
+  cluster.heard('a', reportOf({ clientFindings: [rejected] }));
   expect([(await cluster.status()).advice, alerts()]).toEqual(['a rejected a heartbeat.', '']);
   cluster.exited('a');
   expect(await codes()).toBe('');
   rejectedHeartbeats.add('10.0.0.7');
-  expect(cluster.ownReport().clientAdvice).toContain('10.0.0.7');
+  expect(cluster.ownReport().clientFindings).toMatchObject([{ message: expect.stringContaining('10.0.0.7') }]);
 });
 
 test('warns against stopping a drained member while the cluster needs it', async () => {
@@ -898,13 +897,10 @@ test('members with different options are named, and the option', () => {
   expect(alerts()).toBe('options-differ b a');
 });
 
-test('another grace for a mass silence raises an alert only after an upgrade is complete', () => {
+test('another grace for a mass silence raises an alert', () => {
   const digests = (grace: number) => sharedOptions.map((name) => (name === 'mass-silence-grace' ? grace : 1));
   Object.assign(context.settings, { optionDigests: digests(600) });
-  machine.apply({ type: 'raise-level', featureLevel: 15 });
   cluster.heard('a', reportOf({ optionDigests: digests(0) }));
-  expect(alerts()).toBe('');
-  machine.apply({ type: 'raise-level', featureLevel: latestLevel });
   expect(alerts()).toBe('options-differ b a');
 });
 
@@ -996,10 +992,10 @@ test('the status has an omission of xDS once for all running members, and it hid
   const rejected = finding('xds-clients-rejected', ['c'], ['10.0.0.7']);
   omissions.add({ finding: web });
   cluster.heard('a', reportOf({ clientFindings: [web] }));
-  cluster.heard('c', reportOf({ clientFindings: [rejected, mail], clientAdvice: rejected.message }));
+  cluster.heard('c', reportOf({ clientFindings: [rejected, mail] }));
   const omitted = async () => codesOf((await cluster.status()).xds_omissions);
   expect([await codes(), await omitted()]).toEqual(['xds-clients-rejected c', 'xds-host-name a b; xds-no-port c']);
-  expect([alerts(), cluster.ownReport().clientAdvice]).toEqual(['', '']);
+  expect(alerts()).toBe('');
   caughtUpAtMs = nowMs += 4_000;
   expect([await codes(), await omitted()]).toEqual(['', 'xds-host-name b']);
 });

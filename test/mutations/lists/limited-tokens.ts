@@ -6,14 +6,6 @@ const caughtIn = (file: string) => [{ test: `test/server/api/access/limited-read
 export const limitedTokenMutations: readonly Mutation[] = [
   {
     problem: null,
-    title: 'A token gets a limit that a member of an earlier release would ignore',
-    file: 'src/state/registry/token-codecs.ts',
-    search: 'if (read_services) return levelFor.limitedReaders;',
-    replacement: '',
-    caughtBy: [{ test: 'test/member/service/environments.gate.test.ts', named: 'needs level' }],
-  },
-  {
-    problem: null,
     title: 'A watch continues after its token was narrowed, so its client keeps hidden instances for good',
     file: 'src/state/registry/token-table.ts',
     search: '? listed.visibilityRevision : revision;',

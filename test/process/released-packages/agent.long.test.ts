@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
@@ -17,7 +17,8 @@ import { buildPackage, commandOf, programOf, releasesFrom } from './packages.ts'
 
 const address = '127.0.0.7';
 
-const releasesWithAgent = releasesFrom(levelFor.hostedInstances);
+/** The host agent came with feature level 10. */
+const releasesWithAgent = releasesFrom(10);
 
 /** Starts a member and the old agent. `pg` comes from a file, `web` has a TTL check, and `mail` is in maintenance. */
 async function startHost(commit: string, member: 'old' | 'new') {

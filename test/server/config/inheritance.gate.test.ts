@@ -72,7 +72,7 @@ test('defaults, secrets and the options of one member are not passed on', () => 
 });
 
 test('the note about an earlier release states that DNS is off, unless the operator has set a port', () => {
-  expect(earlierReleaseNote('backup', {}, 'f')).toContain('This member serves no DNS.');
-  expect(earlierReleaseNote('backup', { 'dns-port': 53 }, 'f')).not.toMatch(/dns/i);
-  expect(earlierReleaseNote('backup', { 'dns-port': 53, 'allowed-hosts': '' }, 'f')).toBeNull();
+  expect(earlierReleaseNote({}, 'f')).toContain('This member serves no DNS.');
+  expect(earlierReleaseNote({ 'dns-port': 53 }, 'f')).not.toMatch(/dns/i);
+  expect(earlierReleaseNote({ 'dns-port': 53, 'allowed-hosts': '' }, 'f')).toBeNull();
 });

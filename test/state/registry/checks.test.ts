@@ -180,7 +180,7 @@ test('after a cold start, checks are unknown, and a permanent instance without a
 
 test.each([
   [levelFor.checks, 'unknown'],
-  [levelFor.extendedChecks, 'unchecked'],
+  [levelFor.checks + 1, 'unchecked'],
 ])(
   'after a cold start at level %i, an instance with a critical check is unknown, and gets the traffic of %s',
   (level, health) => {
@@ -196,7 +196,6 @@ test.each([
 );
 
 test.each([
-  { timeout: 11 },
   { failures_before_critical: 2 },
   { failures_before_warning: 1 },
   { success_before_passing: 2 },
@@ -205,12 +204,12 @@ test.each([
   const withOptions = (options: object) =>
     stored({ checks: [{ type: 'ttl' }, { type: 'http', timeout: 10, ...options }] });
   const registration = withOptions(option);
-  expect(levelOf({ type: 'register', registration, validateDependencies: false })).toBe(levelFor.extendedChecks);
+  expect(levelOf({ type: 'register', registration, validateDependencies: false })).toBe(levelFor.checks + 1);
 });
 
 test.each([
   [levelFor.checks, undefined],
-  [levelFor.extendedChecks, 'repair'],
+  [levelFor.checks + 1, 'repair'],
 ])("at level %i, Consul's maintenance gives an instance that drains already the reason %s", (level, reason) => {
   const machine = new Machine(level);
   const { name, id, lease_id: lease } = machine.add(ofConsul({}));

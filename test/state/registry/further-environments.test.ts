@@ -2,10 +2,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { findingServiceStates } from '../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
-import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
-import { levelOf } from '../../../src/state/registry/levels.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { bytesOf, captureOf, hashOf, registration, throughSnapshot } from '../../harness/machine-driver.ts';
@@ -180,24 +178,6 @@ test('a restart of the registry and a snapshot give a preview no roster, and kee
     expect(state.rosters.of('orders')).toEqual([]);
     expect(state.rosters.of('billing')).toMatchObject([{ environment: separate, serving: 1, usual: 2 }]);
   }
-});
-
-test('each command that stores a further environment needs its feature level', () => {
-  const rights = { name: 'a', hash: 'b', write: [], admin: false };
-  const commandsIn = (environment: Environment, pattern: string = environment): Command[] => [
-    registering(environment),
-    changing('k8s', 1, { puts: [putOf('k8s', 'a', { metadata: { environment } })] }),
-    claimCommand('a', { environment }),
-    { type: 'revoke-lock', name: 'report', environment },
-    { type: 'expect', name: 'billing', environment, count: 1 },
-    { type: 'create-token', ...rights, validMs: null, environments: [pattern] },
-    { type: 'update-token', ...rights, updates: 0, environments: ['staging', pattern] },
-  ];
-  for (const command of [...commandsIn(separate), ...commandsIn(preview, 'pr-*-on-staging')])
-    expect(levelOf(command), command.type).toBe(levelFor.furtherEnvironments);
-  // A JWT rule with a pattern must not lock its callers out of staging during an upgrade.
-  for (const command of [...commandsIn('staging'), { ...registering('staging'), within: ['staging', 'staging-*'] }])
-    expect(levelOf(command), command.type).toBeLessThan(levelFor.furtherEnvironments);
 });
 
 test('previews that come and go leave nothing in the state, the snapshot or the metrics', () => {

@@ -1,10 +1,12 @@
 import { expect, test } from 'vitest';
 import { defaultTtlPolicy } from '../../../src/shared/model/lease-times.ts';
 import { parseRegistration } from '../../../src/shared/model/validation/instance-requests.ts';
+import type { NodeLimited } from '../../../src/shared/replicated/access/node-limits.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import { fields, levelOfCheckField } from '../../../src/shared/replicated/stored/fields.ts';
 import { codecOf, commandTypes } from '../../../src/state/registry/command-table.ts';
+import { isIgnoredAt } from '../../../src/state/registry/legacy/ignored-commands.ts';
 import { levelOf } from '../../../src/state/registry/levels.ts';
 import { optionalSamples, plainSample } from '../../fields/samples.ts';
 
@@ -56,18 +58,26 @@ test('a registration needs the level of its newest field, and none for a field w
   }
 });
 
-test.each(['read_keys', 'write_keys', 'sources'])('a token needs level 9 only if its list %s has an entry', (right) => {
-  const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
-  expect(levelOf({ ...token, [right]: [''] })).toBe(9);
-  expect(levelOf({ ...token, [right]: [] })).toBe(7);
+const rights = { hash: 'b', write: [], admin: false };
+const update = { type: 'update-token', name: 'a', updates: 0, ...rights } as const;
+const invitation = { type: 'invite-nodes', nodes: '*', validMs: 1, uses: 1, secrets: [], ...rights } as const;
+const transaction = (count: number): Command => ({
+  type: 'transact-keys',
+  operations: Array(count).fill({ verb: 'delete', key: 'a' }),
+  quota: { keys: 1, bytes: 1 },
 });
 
-// A member of an earlier release would skip the field, and let the token read everything.
-test.each<Command>([
-  { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null },
-  { type: 'update-token', name: 'a', hash: 'b', write: [], admin: false, updates: 0 },
-  { type: 'invite-nodes', nodes: '*', hash: 'b', write: [], admin: false, validMs: 1, uses: 1, secrets: [] },
-])('$type needs level 14 only with read_services', (command) => {
-  expect(levelOf(command)).toBeLessThanOrEqual(11);
-  expect(levelOf({ ...command, read_services: ['billing'] } as Command)).toBe(14);
+test.each<readonly [number, Command & NodeLimited]>([
+  [9, { type: 'note-cluster' }],
+  [11, { type: 'note-cluster', silence: { lasts: true, hosts: 3, silentHosts: 3, graceMs: 1 } }],
+  [9, transaction(64)],
+  [10, transaction(65)],
+  [11, { ...transaction(1), onNode: { node: 'db-1', isOfToken: true } }],
+  ...[update, invitation].flatMap((command) => [
+    [11, { ...command, environments: ['staging'] }] as const,
+    [14, { ...command, environments: ['staging', 'pr-*-on-staging'] }] as const,
+    [14, { ...command, read_services: ['billing'] }] as const,
+  ]),
+])('an old log ignores this command below level %i: %j', (level, command) => {
+  expect([isIgnoredAt(level - 1, command), isIgnoredAt(level, command)]).toEqual([true, false]);
 });

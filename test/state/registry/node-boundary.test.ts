@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
-import { levelOf } from '../../../src/state/registry/levels.ts';
 import { entry, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
 const on = (node: string) => ({ onNode: { node, isOfToken: true } });
@@ -31,10 +30,4 @@ test('a snapshot keeps the nodes of claims and of removed leaders, and the refus
     });
   expect(resultsOf('web-1')).toMatchObject([{ code: 'other_node' }, { code: 'other_node' }]);
   expect(resultsOf('db-1')).toMatchObject([{ lock: { holder: { revoked: true } } }, { resigned: true }]);
-});
-
-test('the token of a node and its commands need level 11', () => {
-  const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
-  expect(levelOf({ ...token, node: 'db-1' })).toBe(11);
-  expect(levelOf({ type: 'destroy-session', id: 'a', ...on('db-1') })).toBe(11);
 });

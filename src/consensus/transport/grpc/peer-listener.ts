@@ -171,8 +171,6 @@ export class PeerListener {
       if (invited) return invited(secure);
       stream.complete();
       this.#handshakes.delete(socket);
-      // OpenSSL 3.6 reports no ALPN protocol for a member of 0.8.0 on Node.js 20, whose HTTP/2 would then be rejected.
-      secure.alpnProtocol = 'h2';
       this.#accept(secure);
     });
     handshakes.on('tlsClientError', (error, secure) => {

@@ -32,8 +32,7 @@ export function noteCallReport(
   const known = instances.flatMap((calls) => {
     const key = reachedInstance(state, sharingOf(context), caller, calls);
     if (key) return { ...calls, name: key.name, id: key.id };
-    // Members below this feature level would take the calls across a boundary for evidence against the called service.
-    const called = state.position.has.crossingCalls && state.catalog.headerOf(calls.name, calls.id)?.registration;
+    const called = state.catalog.headerOf(calls.name, calls.id)?.registration;
     return called && caller.environment ? { ...calls, name: called.name, id: called.id, isCrossing: true } : [];
   });
   const { source, client = '', sender = '' } = options;

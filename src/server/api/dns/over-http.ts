@@ -1,5 +1,5 @@
 import { andThen } from '../../../shared/base/eventually.ts';
-import { dnsQueryPath, environmentHeader, onlyPassingHeader } from '../../../shared/listeners/agent-protocol.ts';
+import { dnsQueryPath, environmentHeader } from '../../../shared/listeners/agent-protocol.ts';
 import { encodeResponse, readQuery } from '../../../shared/listeners/dns-packets.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
@@ -40,7 +40,6 @@ export function dnsRoutes({ compat, memberAddresses }: ApiOptions): ServedRoute[
           throw new RegistryError('invalid_parameter', message, { field: 'passing' });
         }
         return andThen(respond(query, request.call, cluster, onlyPassing), (response) => {
-          if (onlyPassing) reply.header(onlyPassingHeader, 'true');
           // The records name no environment, but an agent must know that they are production's after a loss of data.
           if (response.isByClaim) reply.header(environmentHeader, 'production');
           reply.header('cache-control', 'no-store').type('application/dns-message');

@@ -37,7 +37,7 @@ const diskCodes: readonly string[] = [
 /** These findings name a way around the limit of a token that may read only some services. */
 export const undoneLimitCodes = ['anonymous-undoes-limits', 'dns-undoes-limits'] as const satisfies FindingCode[];
 
-/** Programs of 0.8.0 take any other code for a problem, so a new kind of warning needs its own field in the status. */
+/** Released programs take any other code for a problem, so a new kind of warning needs its own field in the status. */
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   ...undoneLimitCodes,
   'peers-reminder',

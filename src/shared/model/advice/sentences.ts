@@ -75,9 +75,9 @@ const describe = {
   'upgrade-waits': (ids) =>
     `Waiting for ${names(ids)}. The upgrade needs all members, so keep --peers. If a member has lost its data, start it with an empty data directory.`,
   'peer-too-old': (ids, self: string) =>
-    `${namesWith(ids, 'runs', 'run')} a release before 0.8.0, so ${self} does not work with ${them(ids)}. Either upgrade all members to 0.8.0 first, one after the other, or stop all members and start them all with the new release. See docs/upgrade.md.`,
+    `${namesWith(ids, 'runs', 'run')} a release before 0.9.0, so ${self} does not work with ${them(ids)}. Either upgrade all members to 0.9.0 first, one after the other, or stop all members and start them all with the new release. See docs/upgrade.md.`,
   'level-too-low': (ids, self: string, level: number) =>
-    `${self} takes no writes, because the cluster still has feature level ${level}. The leader ${names(ids)} raises the level when all members run 0.8.0 or later. Upgrade and start the other members, or upgrade ${names(ids)}.`,
+    `${self} takes no writes, because the cluster still has feature level ${level}. The leader ${names(ids)} raises the level when all members run 0.9.0 or later. Upgrade and start the other members, or upgrade ${names(ids)}.`,
   'founders-silent': (ids, self: string) =>
     `${namesWith(ids, 'runs, but its', 'run, but their')} messages for ${self} do not arrive here. To add ${self} to a running cluster, start it with --join true. Otherwise, check the address of ${self} in --peers, and that no other process uses the name ${self}.`,
   'founders-undecided': (ids) =>

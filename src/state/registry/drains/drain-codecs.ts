@@ -16,13 +16,6 @@ export const drainCodecs: Pick<Table, 'set-maintenance' | 'set-node-maintenance'
   'set-maintenance': {
     field: 'setMaintenance',
     level: levelFor.drains,
-    levelOfContent({ holder, reason, note, min_up, force, restart, run, arrivedAtIndex }) {
-      if (arrivedAtIndex !== undefined) return levelFor.drainAttempts;
-      if (run) return levelFor.restartRuns;
-      if (min_up !== undefined || force !== undefined || restart !== undefined) return levelFor.guardedDrains;
-      if (note !== undefined) return levelFor.reasons;
-      return reason !== undefined || holder ? levelFor.consulMaintenance : levelFor.drains;
-    },
     toWire: ({
       name,
       id,
@@ -88,11 +81,6 @@ export const drainCodecs: Pick<Table, 'set-maintenance' | 'set-node-maintenance'
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
     level: levelFor.nodeDrains,
-    levelOfContent({ services, arrivedAtIndex, run }) {
-      if (services.some(({ min_up }) => min_up !== undefined)) return levelFor.serviceMinimums;
-      if (arrivedAtIndex !== undefined) return levelFor.drainAttempts;
-      return run ? levelFor.restartRuns : levelFor.nodeDrains;
-    },
     toWire: ({
       node,
       draining,

@@ -1,6 +1,9 @@
+import { nodeLimitOf } from '../../../shared/replicated/access/node-limits.ts';
+import { environmentSpelled } from '../../../shared/replicated/environment-names.ts';
+import { levelFor } from '../../../shared/replicated/feature-levels.ts';
+import { fitsOlderReleases } from '../../../shared/replicated/keys/transactions.ts';
 import type { Command } from '../../../shared/replicated/machine.ts';
 import { codecOf } from '../command-table.ts';
-import { levelOf } from '../levels.ts';
 
 /**
  * Returns whether a command has no effect, because the cluster's feature level is too low for it. A new type of command needs
@@ -15,7 +18,7 @@ export function isIgnoredAt(featureLevel: number, command: Command): boolean {
     case 'invite-nodes':
     case 'revoke-node-invitation':
     case 'enrol-node':
-      return featureLevel < levelOf(command);
+      return featureLevel < Math.max(codecOf(command.type).level, ...levelsOfContent(command));
     // Only the type of these commands counts.
     case 'record-audit':
     case 'claim-lock':
@@ -33,4 +36,13 @@ export function isIgnoredAt(featureLevel: number, command: Command): boolean {
     default:
       return false;
   }
+}
+
+function* levelsOfContent(command: Command): Generator<number> {
+  if (nodeLimitOf(command)) yield levelFor.nodeLimits;
+  if (command.type === 'note-cluster' && command.silence) yield levelFor.massSilence;
+  if (command.type === 'transact-keys' && !fitsOlderReleases(command.operations)) yield levelFor.largeTransactions;
+  if (command.type !== 'update-token' && command.type !== 'invite-nodes') return;
+  if (command.read_services) yield levelFor.limitedReaders;
+  if (command.environments?.some((pattern) => !environmentSpelled(pattern))) yield levelFor.furtherEnvironments;
 }

@@ -26,7 +26,6 @@ export const leaseCodecs: Pick<Table, LeaseCommand['type']> = {
   'revoke-lock': {
     field: 'revokeLock',
     level: levelFor.locks,
-    levelOfContent: ({ fencingToken, actor }) => (fencingToken || actor ? levelFor.namedRevocations : levelFor.locks),
     toWire: (command) => ({ ...lockToWire(command), fencingToken: command.fencingToken ?? 0 }),
     fromWire: ({ fencingToken, ...lock }, { actor }) => ({
       type: 'revoke-lock',

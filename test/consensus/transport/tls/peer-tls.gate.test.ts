@@ -348,17 +348,6 @@ describe('a server', () => {
     secure.destroy();
   });
 
-  it('uses HTTP/2 also if OpenSSL does not report the protocol', async () => {
-    const tls = peerTls([clusterSecret], 'cluster-1', 'a');
-    if (!tls) throw new Error('There is a secret.');
-    const options = { ...clientOptions(tls, 'b'), ALPNProtocols: undefined };
-    const socket = connectTls({ host: '127.0.0.1', port: world.portOf('b'), ...options });
-    const [bytes] = await once(socket, 'data');
-    socket.destroy();
-    // The type of the first frame is SETTINGS.
-    expect(bytes[3]).toBe(4);
-  });
-
   it('accepts TLS 1.3 only', async () => {
     const tls = peerTls([clusterSecret], 'cluster-1', 'a');
     const options: ConnectionOptions = {

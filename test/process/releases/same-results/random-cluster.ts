@@ -1,7 +1,6 @@
 import type { ProjectedState } from '../../../../src/projections/roster/projected-state.ts';
 import type { Command, CommandResult, Stamp } from '../../../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../../../src/state/registry/commands.ts';
-import { levelOf } from '../../../../src/state/registry/levels.ts';
 import type { RegistryLimits } from '../../../../src/state/registry/memories.ts';
 import { SeededRandom } from '../../../consensus/transport/random-messages.ts';
 import { RandomLog } from '../../../state/registry/random-commands.ts';
@@ -10,6 +9,8 @@ import { HostCommands } from './host-commands.ts';
 /** The state machines of two builds, which get the same steps. */
 export interface Machines {
   readonly state: ProjectedState;
+  /** Returns the level that either build needs for the command. A build does not rank the levels that its peers must have. */
+  levelOf(command: Command): number;
   apply(requestId: string, command: Command, stamp: Stamp): CommandResult;
   compareSnapshots(): void;
   restartFromSnapshot(): void;
@@ -80,7 +81,7 @@ export class RandomCluster {
     const { state } = this.#twins;
     for (;;) {
       const command = this.#random.integer(5) < 2 ? this.#chooseGeneralCommand() : this.#hosts.next(state);
-      const level = levelOf(command);
+      const level = this.#twins.levelOf(command);
       if (level > this.#lastLevel) continue;
       if (level <= state.position.featureLevel || this.#random.integer(10) === 0) return command;
     }

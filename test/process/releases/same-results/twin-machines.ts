@@ -7,10 +7,10 @@ import { headerOf, withHeader } from '../../../../src/state/registry/snapshot.ts
 import { type Build, BuildMachine } from '../../../state/registry/recorded-logs/build-machine.ts';
 import type { Machines } from './random-cluster.ts';
 
-/** Returns the outcome of a command, with the level and the bytes that the machine's build gives it. */
+/** Returns the outcome of a command, with the bytes that the machine's build gives it. */
 function applyTo(machine: BuildMachine, requestId: string, command: Command, stamp: Stamp) {
   const bytes = Buffer.from(machine.build.encodeCommand(requestId, command, stamp));
-  return { level: machine.build.levelOf(command), bytes: bytes.toString('base64'), ...machine.apply(bytes) };
+  return { bytes: bytes.toString('base64'), ...machine.apply(bytes) };
 }
 
 /** Gives the state machines of two builds the same commands, and fails at their first difference. */
@@ -26,6 +26,10 @@ export class TwinMachines implements Machines {
 
   get state(): ProjectedState {
     return this.#own.state;
+  }
+
+  levelOf(command: Command): number {
+    return Math.max(this.#own.build.levelOf(command), this.#peer.build.levelOf(command));
   }
 
   apply(requestId: string, command: Command, stamp: Stamp): CommandResult {

@@ -5,8 +5,6 @@ import type { HostedCheck, HostedInstance, HostedResult } from '../../../../src/
 import { nodeOfRecord } from '../../../../src/shared/model/nodes/node-records.ts';
 import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../../src/shared/model/nodes/node-times.ts';
 import { agentService, nodeNameOf } from '../../../../src/shared/replicated/nodes/nodes.ts';
-import type { Registration } from '../../../../src/shared/replicated/records.ts';
-import { levelOfRegistration } from '../../../../src/state/registry/registration-levels.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { adminToken, startSecured } from '../../security/secured.ts';
 import { serveDns, startMember } from '../dns/dns-member.ts';
@@ -286,8 +284,6 @@ test('a wrong request names its field, and other writes cannot change what an ag
   expect(replaced).toMatchObject({ status: 400, text: expect.stringContaining('host agent of Db-1') });
   const native = { name: 'a', version: '1.0.0', interfaces: { CLI: 'a' }, checks: [{ type: 'reported' }] };
   await expect(registry.register(native)).rejects.toMatchObject({ field: 'checks.0.type' });
-  const { body, own: stored } = toHostedRegistration(own);
-  expect(levelOfRegistration({ ...body, ...stored } as Registration)).toBe(10);
 });
 
 test('a token changes only the services, the nodes and the environments for which it has the right', async () => {

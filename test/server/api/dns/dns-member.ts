@@ -32,7 +32,7 @@ export async function startMember(
   probe: Probes['probe'] = async () => null,
   files = new MemoryFiles(),
   flags: Record<string, string> = {},
-  settings: { readonly featureLevel?: number; readonly isStartedByDev?: boolean } = {},
+  settings: { readonly isStartedByDev?: boolean } = {},
 ) {
   const clock = new MovableClock();
   const probes: Probes = { vet: async () => 'allowed', probe, avoid() {}, close() {} };

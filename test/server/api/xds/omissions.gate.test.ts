@@ -81,7 +81,7 @@ test.each([
   expect([doctor.code, naming]).toEqual([0, [{ check: 'xds', result: 'warning', details: message }]]);
 });
 
-// The `doctor` of 0.7.0 takes any advice, and any finding with an unknown code, for a problem of the cluster.
+// A released `doctor` takes any advice, and any finding with an unknown code, for a problem of the cluster.
 test('omissions stay out of the advice and the findings, and `status` has a line for each', async () => {
   const { xds, add, url } = await newRegistry();
   await add('web', 1, rest);

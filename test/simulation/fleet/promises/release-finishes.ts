@@ -1,6 +1,7 @@
 /** The other half of promise 3: the guard lets a good release finish, and lets it repair a failed service. */
 
 import { lowestRunningLevel } from '../../../../src/member/context/running-level.ts';
+import { latestLevel } from '../../../../src/shared/replicated/feature-levels.ts';
 import { reconnectMs, tracesAt } from '../bounds.ts';
 import type { Day, DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
@@ -74,7 +75,7 @@ export async function judgeAgainstFormerGuard(
   live: (day: Day) => Promise<Story>,
 ): Promise<void> {
   const stalled = [...story.rollouts].filter(([, hasSucceeded]) => !hasSucceeded);
-  if (stalled.length === 0 || day.featureLevel !== undefined) return;
+  if (stalled.length === 0 || day.featureLevel !== undefined || lowestRunningLevel === latestLevel) return;
   const { rollouts, breaches } = await live({ ...day, featureLevel: lowestRunningLevel });
   const wasSafe = !breaches.some(({ check }) => check.endsWith('-below-minimum') && !check.includes('drain'));
   for (const [atMs] of stalled) {

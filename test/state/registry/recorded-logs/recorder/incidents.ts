@@ -16,6 +16,8 @@ import type { Recorder } from './recorder.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 
+const hasPingChecks = ({ state }: Recorder): boolean => state.position.featureLevel >= 16;
+
 function register(recorder: Recorder, own: Registration): void {
   recorder.send({ type: 'register', registration: own, validateDependencies: false });
 }
@@ -64,9 +66,9 @@ function playClaims(recorder: Recorder): void {
   recorder.send(changing('eu', leaseId, { puts: [copy], inSync: true }));
   renew(recorder, listed(recorder, ...endings), 2 * hourMs);
 
-  // The copy changes after the rosters were read, so the members must ignore this alignment.
+  // The sync sends its copy again between the reading of the rosters and their alignment.
   const overtaken = recorder.state.alignmentOf(0, 1);
-  recorder.send(changing('eu', leaseId, { puts: [{ ...copy, draining: true }] }));
+  recorder.send(changing('eu', leaseId, { puts: [copy] }));
   if (overtaken) recorder.send(overtaken);
 
   for (const id of ['unlabelled', ...environments]) {
@@ -116,7 +118,7 @@ function playMassSilence(recorder: Recorder): void {
 /** @param service is `null` for the node itself */
 function registerAtAgent(recorder: Recorder, host: number, service: string | null, boot: string): void {
   const node = { name: `h${host}`, address: `192.0.2.${host}`, meta: {}, version: '1.0.0' };
-  const kind = service === 'rpc' && recorder.state.position.has.pingChecks ? 'h2ping' : 'http';
+  const kind = service === 'rpc' && hasPingChecks(recorder) ? 'h2ping' : 'http';
   const check: HostedCheck = { id: 'own', name: '', notes: '', output: '', of_node: false, status: 'passing', kind };
   const { body, own } = toHostedRegistration({
     node,
@@ -155,7 +157,7 @@ function playReboot(recorder: Recorder): void {
 
 /** The members probe these instances. One check names a target that the instance's interface yields too. */
 function playProbes(recorder: Recorder): void {
-  if (!recorder.state.position.has.pingChecks) return;
+  if (!hasPingChecks(recorder)) return;
   const address = '192.0.2.7';
   for (const [ID, target] of Object.entries({ ping: { H2PING: `${address}:80` }, port: { TCP: `${address}:80` } })) {
     const service = { Name: 'probed', ID, Port: 80, Check: { ...target, Interval: '10s' } };

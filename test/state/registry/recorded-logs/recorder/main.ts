@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { levelOf } from '../../../../../src/state/registry/levels.ts';
 import { projectDirectory } from '../../../../harness/python.ts';
 import { checkOutSources } from '../../../../harness/released-programs.ts';
 import { type Build, importBuild } from '../build-machine.ts';
@@ -17,6 +18,7 @@ async function importRelease(checkout: string): Promise<Build> {
   RegistryState.prototype.takeLockChanges ??= () => [];
   return {
     ...(await importBuild(checkout, ['registry/commands', 'registry/snapshot'])),
+    levelOf,
     emptyState: (limits) => new RegistryState(limits),
     restoringState: (capture, limits) => RegistryState.restoring(capture, limits),
   };

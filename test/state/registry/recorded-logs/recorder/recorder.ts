@@ -28,6 +28,10 @@ export class Recorder implements Machines {
     return this.#own.state;
   }
 
+  levelOf(command: Command): number {
+    return Math.max(this.#own.build.levelOf(command), this.#released.build.levelOf(command));
+  }
+
   apply(requestId: string, command: Command, stamp: Stamp): CommandResult {
     const bytes = Buffer.from(this.#released.build.encodeCommand(requestId, command, stamp)).toString('latin1');
     return JSON.parse(this.#record({ type: 'entry', bytes })).result;

@@ -2,7 +2,6 @@
 
 import { firstLevel } from '../../../../../src/shared/replicated/feature-levels.ts';
 import { decodeCommand } from '../../../../../src/state/registry/commands.ts';
-import { levelOf } from '../../../../../src/state/registry/levels.ts';
 import type { RegistryLimits } from '../../../../../src/state/registry/memories.ts';
 import { SeededRandom } from '../../../../consensus/transport/random-messages.ts';
 import { registration } from '../../../../harness/machine-driver.ts';
@@ -66,7 +65,7 @@ function playRestarts(recorder: Recorder, level: number): void {
   const log = new RestartLog(level);
   for (let count = 0; count < 150; count++) {
     const { command } = decodeCommand(log.next(recorder.state));
-    if (command.type !== 'raise-level' && levelOf(command) <= level) recorder.send(command);
+    if (command.type !== 'raise-level' && recorder.levelOf(command) <= level) recorder.send(command);
   }
 }
 
