@@ -115,7 +115,7 @@ describe.each(seeds)('with seed %i', (seed) => {
   });
 
   test('a host agent responds as in the latest release', async () => {
-    const variables = seed % 2 === 0 ? { MANIFEST_ENVIRONMENT: 'staging' } : {};
+    const variables = seed % 2 === 0 ? { MANIFEST_ENVIRONMENT: 'production' } : {};
     const comparison = await Comparison.start(secured, (side) => startAgent(side, variables));
     const random = new SimulatedRandom(`agent ${seed}`);
     const { lives } = await populate(comparison, random);
