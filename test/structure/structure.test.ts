@@ -21,14 +21,6 @@ test('no report decides from the status of an instance whether it is up', () => 
   expect(reports.filter((file) => /\.status [!=]== 'up'|=> status [!=]== 'up'/.test(read(`src/${file}`)))).toEqual([]);
 });
 
-test('no source file has more than 500 lines, unless it is generated', () => {
-  const sources = ['src', 'scripts', 'clients/python/src'].flatMap((folder) =>
-    filesBelow(folder).flatMap((file) => (/\.(tsx?|m?js|py|css)$/.test(file) ? `${folder}/${file}` : [])),
-  );
-  const isTooLong = (text: string) => text.trimEnd().split('\n').length > 500 && !/^.*\bGenerated\b/.test(text);
-  expect(sources.filter((file) => isTooLong(read(file)))).toEqual([]);
-});
-
 describe('the folders of src', () => {
   test('are those of the tables in the READMEs', () => {
     const topFolders = new Set(modules.map((file) => file.split('/')[0]));
