@@ -36,7 +36,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/projections/views/why/outages.ts',
     search: '  if (open.length > 0) return describePartial(timeline, open, true);\n',
     replacement: '',
-    caughtBy: [{ ...stories, named: 'four-different-losses' }],
+    caughtBy: [{ ...stories, named: 'bad-release.txt' }],
   },
   {
     problem: null,

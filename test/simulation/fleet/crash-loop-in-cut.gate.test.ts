@@ -3,8 +3,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { parseDay } from './day.ts';
 import { live } from './live.ts';
 
-const stored = readFileSync(new URL('stories/registration-outlives-process.txt', import.meta.url), 'utf8');
-const [day = ''] = stored.split('\n----\n');
+const day = readFileSync(new URL('stories/registration-outlives-process.txt', import.meta.url), 'utf8');
 const { services, events } = parseDay(day);
 
 /** Each entry has the truth about `db` in its first line, and the reports below it. */
@@ -14,7 +13,7 @@ let text: string;
 beforeAll(async () => {
   ({ text } = await live(day, [], false));
   entries = text.split(/^\d+s +/m).filter((entry) => entry.startsWith('db: '));
-}, 60_000);
+});
 
 test('status counts one instance for each host that is cut off, although one had crashed before', () => {
   const inCut = entries.filter((entry) => entry.includes('h6 cut'));

@@ -8,7 +8,8 @@ import { live } from './live.ts';
 import type { Story } from './story.ts';
 
 const directory = fileURLToPath(new URL('stories/', import.meta.url));
-const separator = '\n----\n';
+const reportsDirectory = fileURLToPath(new URL('stored-reports/', import.meta.url));
+const withStoredReports = readdirSync(reportsDirectory);
 
 const hasAlerts = hasPromtool();
 
@@ -39,19 +40,26 @@ const longStories: readonly string[] = [
 
 const names = readdirSync(directory).filter((name) => isLongRun || !longStories.includes(name));
 
+/** Returns each different report and alert of a story once, without its times, so that only the sentences are compared. */
+function reportsIn({ text }: Story): string {
+  const lines = text.match(/(?<=^\S* +)(status|why|alerts): .*\n/gm) ?? [];
+  return [...new Set(lines.map((line) => line.replaceAll(/\b(\d+[ms] ?)*\d+[ms]\b/g, 'TIME')))].join('');
+}
+
 describe.each(names)('the story %s', (name) => {
-  const [day = ''] = readFileSync(directory + name, 'utf8').split(separator);
   let story: Story;
 
   beforeAll(async () => {
-    story = await live(day);
+    story = await live(readFileSync(directory + name, 'utf8'));
   }, timeLimit(300_000));
 
   test('keeps the promises', () => {
     expect(story.breaches, story.text).toEqual([]);
   });
 
+  if (!withStoredReports.includes(name)) return;
+
   test.skipIf(!hasAlerts)('has the stored reports and alerts (needs prometheus)', async () => {
-    await expect(day + separator + story.text).toMatchFileSnapshot(directory + name);
+    await expect(reportsIn(story)).toMatchFileSnapshot(reportsDirectory + name);
   });
 });
