@@ -17,6 +17,11 @@ export const tools: readonly Tool[] = [
     file: 'scripts/mutations.ts',
   },
   {
+    name: 'flakes',
+    summary: 'Runs test files many times under load, and prints their rate of failures.',
+    file: 'test/flakes/main.ts',
+  },
+  {
     name: 'coverage',
     summary: 'Checks which branches of Raft and of the registry the tests take.',
     file: 'test/branches/main.ts',
