@@ -4,6 +4,7 @@ import { parseService } from '../../../src/shared/consul/definitions.ts';
 import { toRegistration } from '../../../src/shared/consul/mapping.ts';
 import type { Instance } from '../../../src/shared/replicated/machine.ts';
 import { heapUsed } from '../../garbage.ts';
+import { isLongRun } from '../../long-run.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 
@@ -49,7 +50,7 @@ test.each([
   expect(await findings()).toEqual([]);
 });
 
-test.each([
+test.runIf(isLongRun).each([
   { services: 10, characters: 25_000 },
   { services: 200, characters: 253 },
 ])('$services ids with ever new addresses of $characters characters take little memory', ({ services, characters }) => {

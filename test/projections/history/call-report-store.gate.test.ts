@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { CallReportStore } from '../../../src/projections/history/call-report-store.ts';
 import { type CallReport, isAlarming } from '../../../src/shared/model/causes/call-reports.ts';
 import { heapUsed } from '../../garbage.ts';
+import { isLongRun } from '../../long-run.ts';
 
 function report(id: string, failures = 10, name = 'shop', lease_id = 1): CallReport {
   return {
@@ -33,7 +34,7 @@ test('members agree on 2,000 callers that change their member with each report',
   }
 });
 
-test('a full record with the longest texts takes at most the 16 MB that the manual states', () => {
+test.runIf(isLongRun)('a full record with the longest texts takes at most the 16 MB that the manual states', () => {
   const records = [new CallReportStore()];
   const text = (n: number, length: number) => Buffer.from(`${n}`.padEnd(length, 'x')).toString();
   for (let n = 0; n < 8_000; n++) {

@@ -5,6 +5,7 @@ import { History } from '../../../src/projections/history/history.ts';
 import { Scheduler } from '../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/shared/base/runtime/system-facilities.ts';
 import { MachineDriver, registration } from '../../harness/machine-driver.ts';
+import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../state/registry/instances.ts';
 
 let machine: MachineDriver;
@@ -74,21 +75,24 @@ test('a history that a snapshot replaced is read again, even at the same revisio
   });
 });
 
-test('pages keep no long registrations in memory that the history has forgotten (flood of updates)', async () => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  history = new History({ revision: 0, wallMs: 0 }, new Scheduler(systemClock), { historyEvents: 1 });
-  collect();
-  const before = process.memoryUsage().heapUsed;
-  for (let revision = 1; revision <= 1_000; revision++) {
-    const metadata = { list: Array.from({ length: 3_000 }, () => ({})) };
-    const instance = listed('web', 'a', revision, { registration: { ...registration('web', 'a'), metadata } });
-    history.append({ type: 'registered', instance, previous: null, revision, atMs: revision });
-    await history.search({ limit: 1, before: revision + 1 }, {});
-  }
-  collect();
-  expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 1024 * 1024);
-});
+test.runIf(isLongRun)(
+  'pages keep no long registrations in memory that the history has forgotten (flood of updates)',
+  async () => {
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    history = new History({ revision: 0, wallMs: 0 }, new Scheduler(systemClock), { historyEvents: 1 });
+    collect();
+    const before = process.memoryUsage().heapUsed;
+    for (let revision = 1; revision <= 1_000; revision++) {
+      const metadata = { list: Array.from({ length: 3_000 }, () => ({})) };
+      const instance = listed('web', 'a', revision, { registration: { ...registration('web', 'a'), metadata } });
+      history.append({ type: 'registered', instance, previous: null, revision, atMs: revision });
+      await history.search({ limit: 1, before: revision + 1 }, {});
+    }
+    collect();
+    expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 1024 * 1024);
+  },
+);
 
 test.each([
   { pages: 200, characters: 1 },

@@ -31,7 +31,7 @@ const departures: readonly [string, (n: number) => [string, Metadata, string, st
   ['long addresses', (n) => [`job-${n}`, {}, `http://host-number-${n}.example:80/${long(n, 'x').repeat(4)}`]],
 ];
 
-test.each(isLongRun ? departures : departures.slice(0, 2))(
+test.runIf(isLongRun).each(departures)(
   'the estimate covers the heap of %s, even after a start',
   (title, argumentsOf) => {
     const machine = newMachine();

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { EncodingCache } from '../../../src/server/api/cached-bytes.ts';
 import { memoryUsed } from '../../garbage.ts';
+import { isLongRun } from '../../long-run.ts';
 
 const bytesOf = (n: number, length: number) => Buffer.alloc(length, n % 251);
 
@@ -11,7 +12,7 @@ test('encodings that fit into the limit stay cached, and keep their bytes', () =
   expect(keys.filter((key) => !cache.get(key)?.equals(bytesOf(key.n, key.length)))).toEqual([]);
 });
 
-test('a few lasting keys among many short-lived keys keep no more memory than the limit', () => {
+test.runIf(isLongRun)('a few lasting keys among many short-lived keys keep no more memory than the limit', () => {
   const maxBytes = 1_000_000;
   const cache = new EncodingCache<object>(maxBytes);
   const lasting = Array.from({ length: 1_000 }, () => ({}));

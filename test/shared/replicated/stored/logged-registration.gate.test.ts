@@ -5,6 +5,7 @@ import {
 } from '../../../../src/shared/replicated/stored/logged-registration.ts';
 import { heapUsed } from '../../../garbage.ts';
 import { captureOf, instancesIn, MachineDriver, registration } from '../../../harness/machine-driver.ts';
+import { isLongRun } from '../../../long-run.ts';
 
 const billing = registration('billing', 'one', { tags: ['a'], note: 'ü, 語 and \ud800' });
 const json = registrationToJson(billing);
@@ -37,7 +38,7 @@ describe('a registration in the log', () => {
     for (const text of [other, json, other]) expect(registrationToJson(registrationFromJson(text))).toBe(text);
   });
 
-  test('keeps no text of its own if it shares its metadata', () => {
+  test.runIf(isLongRun)('keeps no text of its own if it shares its metadata', () => {
     const metadata = { description: 'x'.repeat(1_500) };
     const before = heapUsed();
     const all = Array.from({ length: 5_000 }, (_, i) =>
@@ -46,7 +47,7 @@ describe('a registration in the log', () => {
     expect((heapUsed() - before) / all.length).toBeLessThan(750);
   });
 
-  test('does not keep the chunk of a snapshot that it was read from', () => {
+  test.runIf(isLongRun)('does not keep the chunk of a snapshot that it was read from', () => {
     const before = heapUsed();
     const all = Array.from({ length: 50 }, (_, shard) => {
       const text = JSON.stringify(registration('billing', 'one', { shard }));
