@@ -5,7 +5,7 @@ import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
 import { v8Flags } from './test/harness/v8-flags.ts';
-import { patienceMs } from './test/harness/wait-for.ts';
+import { patienceMs, processPatienceMs } from './test/harness/wait-for.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { renamedEnvironments } from './test/renamed-environments.ts';
 import { background, isolated } from './test/suites.ts';
@@ -29,22 +29,21 @@ const workers = (more: number) => Math.min(2 * availableParallelism() + more, 20
 const largerHeap = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--initial-old-space-size=512'];
 const execArgv = totalmem() / workers(1) > 2 ** 31 ? [...v8Flags, ...largerHeap] : v8Flags;
 
-// Some tests compute for ten seconds, and the workers share the cores.
+// These limits only end a test that hangs. Some tests compute for ten seconds, and the workers share the cores.
 const unitOptions = {
   execArgv,
   isolate: false,
   setupFiles: ['test/harness/invariants.ts', 'test/packed-values.ts', 'test/shared-state.ts'],
-  testTimeout: 60_000,
-  hookTimeout: 120_000,
+  testTimeout: 240_000,
+  hookTimeout: 240_000,
   expect: { poll: { timeout: patienceMs } },
 };
 
+/** Options for runs that have a build. The set-up prepares the programs that the clients' shared cases start. */
+const builtOptions = { ...unitOptions, globalSetup: 'test/process/global-setup.ts' };
+
 /** Options for tests that start members and browsers. */
-const processOptions = {
-  ...unitOptions,
-  globalSetup: 'test/process/global-setup.ts',
-  testTimeout: 300_000,
-};
+const processOptions = { ...builtOptions, testTimeout: 300_000, expect: { poll: { timeout: processPatienceMs } } };
 
 const backgroundOptions = {
   ...unitOptions,
@@ -78,14 +77,20 @@ const afterOthers = { ...processOptions, sequence: { groupOrder: 1 } };
 function optionsOf(mode: string) {
   switch (mode) {
     case 'main':
-      return { reporters, projects: [project('core', processOptions, [allTests], [gateTests, longTests])] };
+      return {
+        reporters,
+        projects: [
+          project('core', builtOptions, [allTests], [withProcesses, gateTests, longTests]),
+          project('process', { ...processOptions, globalSetup: [] }, [withProcesses], [gateTests, longTests]),
+        ],
+      };
     // This mode has the tests that the gate runs after `npm test`.
     case 'gate': {
       const maxWorkers = workers(1);
       return {
         reporters,
         projects: [
-          project('unit', { ...processOptions, maxWorkers }, [gateTests], [withProcesses, ...isolated, ...background]),
+          project('unit', { ...builtOptions, maxWorkers }, [gateTests], [withProcesses, ...isolated, ...background]),
           isolatedProject(isolated, { maxWorkers }),
           project('process', afterOthers, ['test/{process,ui}/**/*.gate.test.ts'], background),
         ],
@@ -101,7 +106,7 @@ function optionsOf(mode: string) {
     case 'long': {
       // Tests cannot see the mode, because projects do not inherit it.
       const env = { TEST_LONG: 'true' };
-      const unit = unitProject({ ...processOptions, env });
+      const unit = unitProject({ ...builtOptions, testTimeout: 300_000, env });
       const alone = isolatedProject(isolated, { env });
       return { projects: [unit, alone, project('process', { ...afterOthers, env }, [withProcesses])] };
     }

@@ -55,6 +55,12 @@ test('no test of the core measures the heap or CPU time', () => {
   expect(core.filter(({ text }) => measures.test(text)).map(({ path }) => path)).toEqual([]);
 });
 
+test('no test of the gate gives a wait a short limit of its own', () => {
+  const shortLimit = /(?<!Resolver\(\{ )\btimeout: [1-5]?\d_000\b/;
+  const impatient = sources.filter(({ path, text }) => !isLong(path) && shortLimit.test(text));
+  expect(impatient.map(({ path }) => path)).toEqual([]);
+});
+
 test('each test of the core that advances the clock of a member stops real time', () => {
   const mixing = core.filter(
     ({ text }) => /(clock|registry)\.advance\(/.test(text) && !text.includes('/virtual-time.ts'),

@@ -53,7 +53,7 @@ test('an agent that starts before its member registers its files, reloads them, 
 
   await agent.stop();
   expect(JSON.parse((await send(memberPort, '/v1/catalog/services')).text)).toMatchObject({ web: [], db: [] });
-}, 40_000);
+});
 
 test('a terminated agent leaves only with leave_on_terminate', async () => {
   const { agent, memberPort, reloadWith } = await startAgent({ service: { name: 'web', port: 80 } });

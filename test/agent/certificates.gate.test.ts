@@ -71,20 +71,16 @@ test('the agent admits only the callers of the intermediate CA in ca_file, while
   expect(await Promise.all([team, other, root].map(admits))).toEqual([false, true, false]);
   await reloadWith({ ca_file: expired.file });
   expect(await admits(expired)).toBe(false);
-}, 30_000);
+});
 
 test.each([
   ['REST', ManifestClient, 'https://'],
   ['gRPC', GrpcClient, ''],
-] as const)(
-  'an expired certificate gets an error about the clocks over %s',
-  async (_, Client, scheme) => {
-    const root = issue('root-ca');
-    using client = new Client(scheme + (await serve(issue('member', root, 0))), { ca: root.cert, timeoutMs: 2_000 });
-    await expect(client.list()).rejects.toThrow(/has expired.*clocks/);
-  },
-  30_000,
-);
+] as const)('an expired certificate gets an error about the clocks over %s', async (_, Client, scheme) => {
+  const root = issue('root-ca');
+  using client = new Client(scheme + (await serve(issue('member', root, 0))), { ca: root.cert, timeoutMs: 2_000 });
+  await expect(client.list()).rejects.toThrow(/has expired.*clocks/);
+});
 
 test('the reader of a CA file warns once a day in the last 30 days', () => {
   const { file } = issue('root-ca');

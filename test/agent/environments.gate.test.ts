@@ -141,6 +141,6 @@ test('a client with the environment of its host discovers members, and one witho
   });
   const addressesOf = ({ calls }: ManifestClient) => calls.workingMembers.map(({ address }) => address);
   for (const client of [unset, set]) client.calls.discover();
-  await expect.poll(() => addressesOf(set), { timeout: 10_000 }).toHaveLength(2);
+  await expect.poll(() => addressesOf(set)).toHaveLength(2);
   expect(addressesOf(unset)).toEqual([`http://127.0.0.1:${agent.port}`]);
 });

@@ -55,7 +55,7 @@ test('an agent with only HTTPS runs its watches, and reloads its certificate and
 
   await send(memberPort, '/v1/kv/colour', { method: 'PUT', body: 'red' });
   await vi.waitFor(() => expect(readFileSync(seen, 'utf8')).toContain(btoa('red')), 10_000);
-}, 40_000);
+});
 
 test('verify_incoming applies from the start, and an unfinished handshake does not hold up the stop', async () => {
   const [own, [https = 0]] = [identity(), await freePorts(1)];

@@ -7,7 +7,6 @@ import { send } from './forward/bench.ts';
 
 let member: Awaited<ReturnType<typeof startMember>>;
 let nodes = 0;
-const patiently = { timeout: 15_000 };
 
 beforeAll(async () => {
   member = await startMember();
@@ -35,9 +34,9 @@ test('an unusable token file is in the log and in status until it works again', 
   const status = async () => (await run(['status', '--url', member.url])).out;
   agent.noteTokenProblem('the file cannot be read (EACCES)');
   expect(warnings).toContainEqual(expect.stringContaining('token file cannot be used'));
-  await expect.poll(status, patiently).toMatch(/cannot use its token file.*EACCES/s);
+  await expect.poll(status).toMatch(/cannot use its token file.*EACCES/s);
   agent.noteTokenProblem(null);
-  await expect.poll(status, patiently).not.toContain('token file');
+  await expect.poll(status).not.toContain('token file');
 });
 
 const withMeta = (meta: object) => ({ service: { name: 'web', meta } });
@@ -64,7 +63,7 @@ test('common names of environments count, Meta keeps their spelling, and doctor 
     const found: { ServiceMeta: { environment: string } }[] = JSON.parse(await get(`catalog/service/shop${query}`));
     return found.map(({ ServiceMeta }) => ServiceMeta.environment).sort();
   };
-  await expect.poll(() => selected(''), patiently).toHaveLength(names.length);
+  await expect.poll(() => selected('')).toHaveLength(names.length);
   expect(await selected('?tag=production')).toEqual(['Production']);
   expect(await selected('?tag=development')).toEqual(['dev']);
   expect(await selected('?tag=staging')).toEqual(['QA', 'stage', 'test', 'uat']);
@@ -74,7 +73,7 @@ test('common names of environments count, Meta keeps their spelling, and doctor 
 
 test("the log names a datacenter that differs from the members'", async () => {
   const { warnings } = await started({ datacenter: 'berlin' });
-  await expect.poll(() => warnings.join('\n'), patiently).toMatch(/datacenter "dc1", so lookups that name "berlin"/);
+  await expect.poll(() => warnings.join('\n')).toMatch(/datacenter "dc1", so lookups that name "berlin"/);
 });
 
 test('the metrics count the services and the failing checks', async () => {

@@ -84,7 +84,7 @@ test("a remote caller gets none of the rights of the agent's token, even while n
   ]);
   expect([remembered.status, refused.status, ...statuses]).toEqual([200, 500, 403, 500]);
   expect(Object.keys(JSON.parse((await local.get('agent/services')).text))).toEqual(['pg']);
-}, 60_000);
+});
 
 test('a remote caller with its own token registers a service, and renews it while no member responds', async () => {
   const { cluster, port, stopMember } = await startSecuredAgent();

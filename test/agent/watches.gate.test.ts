@@ -16,7 +16,6 @@ beforeAll(async () => {
 
 afterAll(() => registry.close());
 
-const patiently = { timeout: 20_000 };
 const write = (method: string, path: string, body?: string) =>
   fetch(`${registry.url}/v1/${path}`, { method, ...(body && { body }) });
 
@@ -50,15 +49,15 @@ it('passes a key, a prefix and their absence as Consul does', async () => {
     await watching({ type: 'keyprefix', prefix: 'a/' }),
   ];
   const both = () => [key.inputs(), prefix.inputs()];
-  await expect.poll(both, patiently).toEqual([[null], [null]]);
+  await expect.poll(both).toEqual([[null], [null]]);
   await write('PUT', 'kv/a/b%20c', 'v');
   const entry = { Key: 'a/b c', Value: 'dg==' };
-  await expect.poll(both, patiently).toMatchObject([
+  await expect.poll(both).toMatchObject([
     [null, entry],
     [null, [entry]],
   ]);
   await write('DELETE', 'kv/a/b%20c');
-  await expect.poll(both, patiently).toMatchObject([
+  await expect.poll(both).toMatchObject([
     [null, entry, null],
     [null, [entry], null],
   ]);
@@ -69,11 +68,11 @@ it('passes the instances of a service with a tag, and the list of services', asy
     await watching({ type: 'service', service: 'web', tag: 'x', passingonly: true }),
     await watching({ type: 'services' }),
   ];
-  await expect.poll(service.inputs, patiently).toEqual([[]]);
+  await expect.poll(service.inputs).toEqual([[]]);
   await write('PUT', 'agent/service/register', '{"Name": "web", "ID": "untagged"}');
   await write('PUT', 'agent/service/register', '{"Name": "web", "Tags": ["x"]}');
-  await expect.poll(service.inputs, patiently).toMatchObject([[], [{ Service: { ID: 'web' } }]]);
-  await expect.poll(() => services.inputs().at(-1), patiently).toMatchObject({ web: ['x'] });
+  await expect.poll(service.inputs).toMatchObject([[], [{ Service: { ID: 'web' } }]]);
+  await expect.poll(() => services.inputs().at(-1)).toMatchObject({ web: ['x'] });
 });
 
 it('backs off while reads fail, and runs the program only for a different result', async () => {
@@ -95,7 +94,7 @@ it('backs off while reads fail, and runs the program only for a different result
     },
   };
   const { lines, warnings } = await watching({ type: 'services', token: 't' }, url, undefined, facilities);
-  await expect.poll(() => requests, patiently).toEqual(['t none', 't 7', 't none', 't none', 't none', 't 2', 't 3']);
+  await expect.poll(() => requests).toEqual(['t none', 't 7', 't none', 't none', 't none', 't 2', 't 3']);
   expect(lines()).toEqual(['7 {}', '3 {"a":[]}']);
   expect(pauses).toEqual([375, 750, 1_500, 250]);
   expect(warnings).toHaveLength(1);
@@ -121,20 +120,20 @@ it('runs the program of a service for a new status or output, but not for a rest
     if (Status) response.writeHead(200, { 'X-Consul-Index': reads }).end(JSON.stringify([entry]));
   });
   const { inputs } = await watching({ type: 'service', service: 'web' }, url);
-  await expect.poll(() => reads, patiently).toBe(results.length + 1);
+  await expect.poll(() => reads).toBe(results.length + 1);
   expect(inputs().map(([{ Checks }]) => Checks[0].Output)).toEqual(['Connected', 'Refused', 'Timeout']);
 });
 
 it('logs the output of a program that fails', async () => {
   const { warnings } = await watching({ type: 'services' }, registry.url, 'echo broken >&2; exit 3');
-  await expect.poll(() => warnings, patiently).toMatchObject([{ exitCode: 3, output: 'broken\n' }]);
+  await expect.poll(() => warnings).toMatchObject([{ exitCode: 3, output: 'broken\n' }]);
 });
 
 it('reads nothing while the program runs, and kills its children at the stop', async () => {
   let reads = 0;
   const url = await serving((_, response) => response.writeHead(200, { 'X-Consul-Index': ++reads }).end(`[${reads}]`));
   const { running, lines } = await watching({ type: 'services' }, url, 'sleep 100 & echo $! >> "$0"; wait');
-  await expect.poll(lines, patiently).toHaveLength(1);
+  await expect.poll(lines).toHaveLength(1);
   await running.stop();
   const isRunning = () => {
     try {
@@ -145,14 +144,14 @@ it('reads nothing while the program runs, and kills its children at the stop', a
       return false;
     }
   };
-  await expect.poll(isRunning, patiently).toBe(false);
+  await expect.poll(isRunning).toBe(false);
   expect(reads).toBe(1);
 });
 
 it('lets the program of an unchanged watch finish when another watch is added', async () => {
   const script = 'echo began >> "$0"; until [ -e "$0.go" ]; do sleep 0.05; done; echo ended >> "$0"';
   const { running, watches, log, lines } = await watching({ type: 'key', key: 'slow' }, registry.url, script);
-  await expect.poll(lines, patiently).toEqual(['began']);
+  await expect.poll(lines).toEqual(['began']);
   const args = ['sh', '-c', 'echo added >> "$0"', log];
   running.replace(
     watches.flatMap((watch) => [
@@ -160,7 +159,7 @@ it('lets the program of an unchanged watch finish when another watch is added', 
       { ...watch, line: watch.line + 1 },
     ]),
   );
-  await expect.poll(lines, patiently).toContain('added');
+  await expect.poll(lines).toContain('added');
   writeFileSync(`${log}.go`, '');
-  await expect.poll(lines, patiently).toEqual(['began', 'added', 'ended']);
+  await expect.poll(lines).toEqual(['began', 'added', 'ended']);
 });

@@ -36,5 +36,5 @@ test('a REST connection sends one request at a time, and distinguishes refusals 
   const packetOf = packetsOf({ kind: 'rest', method: 'PUT', path: '/#', body: null });
   const ids = [1, 2, 3].map((number) => connection.open(packetOf(number)));
   expect(connection.unsent).toBe(2);
-  await expect.poll(() => heard, { timeout: 10_000 }).toEqual([4, -1, 4].map((bytes, i) => ({ id: ids[i], bytes })));
+  await expect.poll(() => heard).toEqual([4, -1, 4].map((bytes, i) => ({ id: ids[i], bytes })));
 });

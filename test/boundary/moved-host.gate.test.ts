@@ -3,7 +3,6 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { patienceMs } from '../harness/wait-for.ts';
 import { startMember } from '../server/api/dns/dns-member.ts';
 
 test("a running view follows each change of its agent's environment", async () => {
@@ -32,6 +31,6 @@ test("a running view follows each change of its agent's environment", async () =
   ] as const) {
     ofHost = environment ? { 'x-manifest-environment': environment } : {};
     agent.closeAllConnections();
-    await expect.poll(() => view.get('web').map(({ id }) => id), { timeout: patienceMs }).toEqual(ids);
+    await expect.poll(() => view.get('web').map(({ id }) => id)).toEqual(ids);
   }
 });

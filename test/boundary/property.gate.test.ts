@@ -160,7 +160,7 @@ test.each(seeds)(
           };
           await check();
           const wanted = expect.arrayContaining(chosenAmong(now, choice === 'all' ? choice : 'serving'));
-          await expect.poll(check, { message, timeout: patienceMs }).toEqual(wanted);
+          await expect.poll(check, { message }).toEqual(wanted);
         }
         await agent.stop();
       }

@@ -44,7 +44,7 @@ export class ChaosCluster {
   }
 
   static async start({ members, fraction }: ChaosClusterOptions): Promise<ChaosCluster> {
-    const processes = await Cluster.start({ nodes: members, manual: true, env: settings });
+    const processes = await Cluster.start({ nodes: members, manual: true, hasDefaultTimers: true, env: settings });
     const cluster = new ChaosCluster(processes, await Network.open(processes.members, fraction));
     try {
       for (const member of cluster.all) cluster.startMember(member);

@@ -11,7 +11,7 @@ describe.each(shells)('%s, with the script for it,', (shell) => {
   }
 
   const ask = (sentence: string, question: () => Promise<void>) =>
-    it(sentence, { timeout: 120_000 }, async ({ skip }) => {
+    it(sentence, async ({ skip }) => {
       const reason = missing(shell);
       if (reason !== null) return skip(reason);
       await question();

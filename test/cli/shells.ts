@@ -3,12 +3,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Shell } from '../../src/cli/terminal/completion-scripts.ts';
+import { processPatienceMs } from '../harness/wait-for.ts';
 
 const program = 'chora-manifest';
 
 /** Why a shell cannot be asked here; `null` where it can. The project's own gate has all of them. */
 export function missing(shell: Shell): string | null {
-  if (spawnSync(shell, ['--version'], { timeout: 10_000 }).status === 0) return null;
+  if (spawnSync(shell, ['--version'], { timeout: processPatienceMs }).status === 0) return null;
   if (process.env.CI === 'true') throw new Error(`${shell} is missing: .ci/run should have installed it.`);
   return `${shell} is missing: apt-get install ${shell}`;
 }

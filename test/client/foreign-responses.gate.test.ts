@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { warn } from '../../src/client/calls/warnings.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { event, record, registered, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
+import { patienceMs } from '../harness/wait-for.ts';
 import { useIdleClock } from './idle-clock.ts';
 import { clientOf, failureOf, speak } from './members.ts';
 
@@ -88,7 +89,7 @@ describe('a REST client', () => {
     speak('REST');
     const client = clientOf([{ address: members.urls[0] ?? '' }], { discover: true });
     await client.keepRegistered({ name: 'web', version: '1.0.0', interfaces: { REST: 'http://web' } });
-    await vi.waitFor(() => expect(clusterOf).toHaveBeenCalled(), { timeout: 30_000 });
+    await vi.waitFor(() => expect(clusterOf).toHaveBeenCalled(), { timeout: patienceMs });
   });
 
   test('asks frameworks that replace fetch, such as Next.js, to cache no response', async () => {

@@ -56,7 +56,7 @@ describe('the manual at a member', () => {
     sources = await buildManual(directory);
     serveManual(app, directory);
     url = await app.listen({ host: '127.0.0.1', port: 0 });
-  }, 60_000);
+  });
   afterAll(async () => {
     await app.close();
     rmSync(directory, { recursive: true });

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { memberVariables } from '../../src/shared/base/runtime/member-variables.ts';
 import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { v8Flags } from './v8-flags.ts';
-import { waitFor } from './wait-for.ts';
+import { processPatienceMs, waitFor } from './wait-for.ts';
 
 export const program = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 
@@ -31,16 +31,31 @@ export const memberFlags = [
 /** Between two attempts to reach members that start or elect a leader. */
 const everyMs = 100;
 
-/**
- * For tests that expect each request to succeed while the majority needs all running members. On a busy machine, a member can
- * stall for longer than the default limits. An operator's command waits 30 s.
- */
+/** On a busy machine, a member can stall for longer than the default limits of a request. An operator's command waits 30 s. */
 export const patientRequests = { MANIFEST_REQUEST_TIMEOUT_MS: '25000', MANIFEST_LEADER_WAIT_MS: '25000' };
+
+/** With these variables, such a stall also causes no election. They suit members that a test starts without `Cluster`. */
+export const patientRaft = { ...patientRequests, MANIFEST_ELECTION_TIMEOUT_MS: '2000' };
+
+/** Under Vitest, each member of a `Cluster` has these timers. An instance without heartbeats then outlasts a slow test. */
+const patientTimers = {
+  ...patientRaft,
+  MANIFEST_UNHEALTHY_AFTER: '600',
+  MANIFEST_REMOVE_AFTER: '1200',
+};
+
+/** For a test that shows the default lease times, or waits for them. */
+export const defaultLeases = { MANIFEST_UNHEALTHY_AFTER: '30', MANIFEST_REMOVE_AFTER: '60' };
+
+/** For a test that expects a member without a majority to refuse requests. */
+export const defaultRequestLimits = { MANIFEST_REQUEST_TIMEOUT_MS: '5000', MANIFEST_LEADER_WAIT_MS: '1500' };
 
 export interface ClusterOptions {
   readonly nodes?: number;
   /** Variables for every member, such as `MANIFEST_UNHEALTHY_AFTER`. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Leaves out `patientTimers`, for a test of how the defaults behave in real time. */
+  readonly hasDefaultTimers?: boolean;
   /** REST port of the first member; the others follow in steps of ten, gRPC two and peers three above. Random by default. */
   readonly basePort?: number;
   /** Start the processes only when `start(i)` is called. */
@@ -78,7 +93,8 @@ export class Cluster {
   private constructor(directory: string, members: readonly MemberProcess[], options: ClusterOptions) {
     this.directory = directory;
     this.members = members;
-    this.#env = { ...options.env };
+    const isPatient = Boolean(process.env.VITEST) && !options.hasDefaultTimers;
+    this.#env = { ...(isPatient && patientTimers), ...options.env };
     this.#node = options.node ?? process.execPath;
     this.#program = options.program ?? fastProgram();
     this.#headers = options.authToken ? { authorization: `Bearer ${options.authToken}` } : {};
@@ -197,22 +213,23 @@ export class Cluster {
     return this.#member(i).child !== null;
   }
 
-  get(i: number, path: string, timeoutMs = 10_000): Promise<Response> {
+  get(i: number, path: string, timeoutMs = processPatienceMs): Promise<Response> {
     return fetch(`${this.url(i)}${path}`, { headers: this.#headers, signal: AbortSignal.timeout(timeoutMs) });
   }
 
-  async status(i: number, hash = false): Promise<ClusterStatus> {
-    const response = await this.get(i, `/v1/cluster${hash ? '?hash=true' : ''}`);
+  async status(i: number, hash = false, timeoutMs = processPatienceMs): Promise<ClusterStatus> {
+    const response = await this.get(i, `/v1/cluster${hash ? '?hash=true' : ''}`, timeoutMs);
     return (await response.json()) as ClusterStatus;
   }
 
   /** Position of the member that itself says it leads, and that a majority confirms by reading through it. */
-  async leader(timeoutMs = 20_000): Promise<number> {
+  async leader(timeoutMs = processPatienceMs): Promise<number> {
     return waitFor(
       async () => {
         for (const [i, member] of this.members.entries()) {
           if (!member.child) continue;
-          const status = await this.status(i).catch(() => null);
+          // A frozen member must not hold up the search.
+          const status = await this.status(i, false, 2_000).catch(() => null);
           const own = status?.members.find(({ id }) => id === member.id);
           if (own?.role !== 'leader') continue;
           const read = await this.get(i, '/v1/services', 2_000);
@@ -243,7 +260,7 @@ export class Cluster {
   }
 
   /** Waits until all running members have applied the same index and hash to the same state, and returns the hash. */
-  async sameState(timeoutMs = 30_000): Promise<string> {
+  async sameState(timeoutMs = processPatienceMs): Promise<string> {
     return waitFor(
       async () => {
         const running = this.members.flatMap((member, i) => (member.child ? [i] : []));
@@ -288,6 +305,7 @@ export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
 const portsPerRange = 500;
 const ranges = 24;
 let ownRange: Promise<number> | null = null;
+let ownBlock: Promise<number> | null = null;
 let portsGiven = 0;
 
 /**
@@ -295,7 +313,7 @@ let portsGiven = 0;
  * member that is down for a moment.
  */
 export async function freePorts(count: number): Promise<number[]> {
-  ownRange ??= claimRange();
+  ownRange ??= claimRange(20_000, portsPerRange);
   const first = await ownRange;
   const ports: number[] = [];
   while (ports.length < count) {
@@ -307,13 +325,22 @@ export async function freePorts(count: number): Promise<number[]> {
 }
 
 /**
+ * The first of 200 consecutive ports that no other test uses meanwhile, for the commands of a guide. It is a multiple of
+ * 100, so the guide's ports keep their last two digits.
+ */
+export async function portBlock(): Promise<number> {
+  ownBlock ??= claimRange(10_000, 300);
+  return (await ownBlock) + 100;
+}
+
+/**
  * Each process has a range of its own, so that tests that run side by side never choose the same port. The first port of
  * the range stays in use until the process ends: nothing is left over that keeps others out.
  */
-async function claimRange(): Promise<number> {
+async function claimRange(lowest: number, size: number): Promise<number> {
   const start = Math.floor(Math.random() * ranges);
   for (let i = 0; i < ranges; i++) {
-    const first = 20_000 + ((start + i) % ranges) * portsPerRange;
+    const first = lowest + ((start + i) % ranges) * size;
     const server = await listen(first);
     if (server) return first;
   }

@@ -1,4 +1,5 @@
 import { Agent, request } from 'undici';
+import { processPatienceMs } from './wait-for.ts';
 
 export interface SentEvent {
   readonly id: number | null;
@@ -19,7 +20,7 @@ export interface OpenedEvents {
   readonly events: AsyncIterable<SentEvent>;
 }
 
-const agent = new Agent({ connections: 1_000, connect: { timeout: 1_000 }, bodyTimeout: 0 });
+const agent = new Agent({ connections: 1_000, connect: { timeout: processPatienceMs }, bodyTimeout: 0 });
 
 /** Opens a stream of Server-Sent Events, and reads it as the HTML Standard (9.2.6) says. */
 export async function openEvents(

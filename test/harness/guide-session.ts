@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { fastProgram } from './cluster.ts';
+import { fastProgram, patientRaft, portBlock } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { toolPath } from './tools.ts';
 import { waitFor } from './wait-for.ts';
@@ -26,8 +26,8 @@ interface GuidePorts {
 /** The ports that the guides show. */
 export const shownPorts: GuidePorts = { registry: 8500, firstService: 9000 };
 
-/** `dev` needs ports at fixed distances. These are below the ranges of `freePorts`. */
-const basePort = 18_000 + (process.pid % 10) * 200;
+/** `dev` needs ports at fixed distances. */
+const basePort = await portBlock();
 const testPorts: GuidePorts = { registry: basePort, firstService: basePort + 150 };
 
 const headingOrBlock =
@@ -104,9 +104,11 @@ export class GuideSession {
 
   async startRegistry(): Promise<void> {
     const place = ['--base-port', String(this.#ports.registry), '--data', join(this.#folder, 'dev')];
-    this.#registry = spawn(process.execPath, [fastProgram(), 'dev', ...place]);
+    this.#registry = spawn(process.execPath, [fastProgram(), 'dev', ...place], {
+      env: { ...process.env, ...patientRaft },
+    });
     const screen = collectOutput(this.#registry);
-    await waitFor(() => screen.text.includes('cluster ready') || undefined, { timeoutMs: 60_000, what: 'the cluster' });
+    await waitFor(() => screen.text.includes('cluster ready') || undefined, { what: 'the cluster' });
   }
 
   async stopRegistry(): Promise<void> {

@@ -1,4 +1,5 @@
 import { Agent, request } from 'undici';
+import { processPatienceMs } from './wait-for.ts';
 
 export interface RestAnswer {
   readonly status: number;
@@ -7,7 +8,10 @@ export interface RestAnswer {
   readonly body: any;
 }
 
-const agent = new Agent({ connections: 64, keepAliveTimeout: 1_000, connect: { timeout: 10_000 } });
+const agent = new Agent({ connections: 64, keepAliveTimeout: 1_000, connect: { timeout: processPatienceMs } });
+
+/** Benchmarks and the other tools count a slow response as a failure, but a test waits for a busy machine. */
+const defaultTimeoutMs = process.env.VITEST ? processPatienceMs : 10_000;
 
 export interface CallOptions {
   readonly timeoutMs?: number;
@@ -22,7 +26,7 @@ export async function call(
   body?: unknown,
   options: CallOptions = {},
 ): Promise<RestAnswer> {
-  const timeoutMs = options.timeoutMs ?? 10_000;
+  const timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
   const response = await request(`${url}${path}`, {
     method,
     dispatcher: agent,

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import type { ServedRegistry } from '../../src/shared/model/service.ts';
-import { patienceMs, waitFor } from '../harness/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
 
@@ -151,7 +151,7 @@ test('a member that was down while the log was compacted is brought level by a s
       const [first] = states;
       return states.every(({ applied_index }) => applied_index === first?.applied_index) ? states : undefined;
     },
-    { timeoutMs: patienceMs, what: 'all members at one index', everyMs: 3 },
+    { what: 'all members at one index', everyMs: 3 },
   );
   expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
 });
@@ -163,7 +163,7 @@ test('a fleet that only sends heartbeats gets snapshots, although its heartbeats
   const keys = Array.from({ length: 200 }, (_, i) => ({ name: 'svc', id: `i${i}` }));
   await Promise.all(keys.map(({ name, id }) => member.registry.register(record(name, id))));
   for (let round = 0; round < 51; round++) await member.registry.heartbeats(keys);
-  await waitFor(async () => member.status().logStart.index > 0 || undefined, { timeoutMs: 30_000, what: 'a snapshot' });
+  await waitFor(async () => member.status().logStart.index > 0 || undefined, { what: 'a snapshot' });
   expect(member.status().appliedIndex).toBeLessThan(500);
 });
 
@@ -212,7 +212,7 @@ test('a cluster of one that is started with more peers keeps its data, and the n
         const { members } = await cluster.member(id).cluster.status();
         return members.map(({ role }) => role).join() === 'leader,waiting,waiting' || undefined;
       },
-      { timeoutMs: patienceMs, what: `${id} to show that a runs` },
+      { what: `${id} to show that a runs` },
     );
   }
   await cluster.stop('a');
@@ -291,10 +291,7 @@ test('a member that was paused for more than 60 s vouches for nothing, even befo
   const read = paused.registry.list({}).catch(() => {});
   clock.pause(61_000);
   // Messages are read before timers run. The response of the leader is one.
-  await waitFor(async () => !paused.status().vouches || undefined, {
-    timeoutMs: patienceMs,
-    what: 'the member to notice the pause',
-  });
+  await waitFor(async () => !paused.status().vouches || undefined, { what: 'the member to notice the pause' });
   await clock.during(read, 'the read');
   await clock.pass(2_000);
   expect(paused.status().vouches).toBe(true);

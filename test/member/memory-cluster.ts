@@ -11,7 +11,7 @@ import { defaultTtlPolicy } from '../../src/shared/model/lease-times.ts';
 import { seededRandom } from '../consensus/raft/harness/random.ts';
 import { FaultyFiles } from '../consensus/storage/faulty-files.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
-import { patienceMs, waitFor } from '../harness/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { SteppingClock } from './hand-clock.ts';
 import { testSettings } from './test-context.ts';
 import '../harness/invariants.ts';
@@ -152,7 +152,7 @@ export class MemoryCluster {
   }
 
   async leader(): Promise<string> {
-    return waitFor(() => this.leading, { timeoutMs: patienceMs, what: 'a leader', everyMs: 5 });
+    return waitFor(() => this.leading, { what: 'a leader', everyMs: 5 });
   }
 
   async stop(...which: readonly string[]): Promise<void> {

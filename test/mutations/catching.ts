@@ -83,6 +83,8 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
       '--project=unit',
       '--project=isolated',
       '--bail=1',
+      // Some bugs make a test hang, and its usual limit is nearly as long as that of this run.
+      '--testTimeout=60000',
       // The copy shares node_modules with the project.
       '--experimental.fsModuleCachePath=module-cache',
       '--reporter=json',

@@ -6,7 +6,6 @@ import { expect, it, onTestFinished } from 'vitest';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 
-const patience = { timeout: 60_000 };
 const path = '/services/billing?instance=billing-1';
 
 const fleet = [
@@ -40,11 +39,11 @@ describeInBrowser('the actions on an instance', () => {
     await page.keyboard.press('Enter');
     await page.locator('.change', { hasText: '(new <b>disk</b> & fan/2)' }).waitFor();
     expect((await stored())?.draining).toBe(true);
-    await expect.poll(() => focusedText(page), patience).toBe('Undrain billing-1');
+    await expect.poll(() => focusedText(page)).toBe('Undrain billing-1');
 
     await page.keyboard.press('Enter');
     await dialog.getByRole('button', { name: 'Undrain' }).press('Enter');
-    await expect.poll(() => focusedText(page), patience).toBe('Drain billing-1');
+    await expect.poll(() => focusedText(page)).toBe('Drain billing-1');
     expect((await stored())?.draining).toBeUndefined();
 
     await page.keyboard.press('Tab');
@@ -54,7 +53,7 @@ describeInBrowser('the actions on an instance', () => {
     await dialog.getByLabel('Weight').fill('25');
     await dialog.getByText('20% of their requests. It gets 50% now.').waitFor();
     await page.keyboard.press('Enter');
-    await expect.poll(async () => (await stored())?.weight, patience).toBe(25);
+    await expect.poll(async () => (await stored())?.weight).toBe(25);
 
     await registry.update({ name: 'billing', id: 'billing-1', metadata: { min_up: 'two' } });
     await page.getByText('billing-1: This min_up guards no drain').waitFor();

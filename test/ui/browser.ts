@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, describe, expect } from 'vitest';
 import { chromiumPath, launchChromium, screens } from '../harness/chromium.ts';
+import { processPatienceMs } from '../harness/wait-for.ts';
 import { isLongRun } from '../long-run.ts';
 
 interface OpenOptions {
@@ -54,8 +55,7 @@ export const closeBrowser = async () => browser?.close();
 export async function openUi(url: string, { path = '/', size = 'desktop', theme = 'light' }: OpenOptions = {}) {
   if (!browser?.isConnected()) browser = await launchChromium([v8Option, ...fewerProcesses]);
   const context = await browser.newContext({ viewport: screens[size], colorScheme: theme });
-  // A browser on a busy machine is slow.
-  context.setDefaultTimeout(60_000);
+  context.setDefaultTimeout(processPatienceMs);
   const page = await context.newPage();
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(String(error)));

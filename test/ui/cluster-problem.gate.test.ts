@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { startCluster } from '../harness/cluster.ts';
+import { defaultRequestLimits, startCluster } from '../harness/cluster.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 
 describeInBrowser('the cluster among the problems', () => {
   it('has a start time, and another shape and colour without a majority', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ env: defaultRequestLimits });
     try {
       const leader = await cluster.leader();
       await cluster.ready();

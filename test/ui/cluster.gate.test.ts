@@ -5,12 +5,10 @@ import type { ClusterStatus } from '../../src/shared/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
 import { advising } from '../harness/advice.ts';
-import { startCluster } from '../harness/cluster.ts';
+import { defaultRequestLimits, startCluster } from '../harness/cluster.ts';
 import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
-
-const shownMs = 60_000;
 
 async function get<Body>(url: string, path: string): Promise<Body> {
   return (await (await fetch(url + path)).json()) as Body;
@@ -34,8 +32,8 @@ describeInBrowser('the page of the cluster', () => {
     };
     const shown = async () => [await numberIn(page, 0, 4), await numberIn(page, 1, 1)] as const;
     const [applied, entries] = await read();
-    await expect.poll(async () => (await shown())[0], { timeout: shownMs }).toBeGreaterThanOrEqual(applied);
-    await expect.poll(async () => (await shown())[1], { timeout: shownMs }).toBeGreaterThanOrEqual(entries);
+    await expect.poll(async () => (await shown())[0]).toBeGreaterThanOrEqual(applied);
+    await expect.poll(async () => (await shown())[1]).toBeGreaterThanOrEqual(entries);
     const [shownApplied, shownEntries] = await shown();
     const [laterApplied, laterEntries] = await read();
     expect(shownApplied).toBeLessThanOrEqual(laterApplied);
@@ -144,26 +142,24 @@ describeInBrowser('the page of the cluster', () => {
 
   // In the gate, `outages.gate.test.ts` and `warnings.gate.test.ts` check the same promise.
   it.runIf(isLongRun)('shows members that fail, and what to do', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ env: defaultRequestLimits });
     try {
       const leader = await cluster.leader();
       const [first = 0, second = 0] = [0, 1, 2].filter((i) => i !== leader);
       const idOf = (i: number) => `node-${i + 1}`;
       await using page = await openUi(cluster.url(first), { path: '/cluster' });
-      const text = (wanted: string) => page.getByText(wanted).first().waitFor({ timeout: shownMs });
+      const text = (wanted: string) => page.getByText(wanted).first().waitFor();
       await text(`3 members, leader ${idOf(leader)}, tolerates 1 failure.`);
 
       const memory = page.locator('figure', { hasText: 'Memory' }).locator('b');
-      await expect.poll(() => memory.textContent(), { timeout: shownMs }).toContain('MB');
+      await expect.poll(() => memory.textContent()).toContain('MB');
       const shown = await memory.textContent();
       const { members } = await get<FigureHistory>(cluster.url(leader), '/v1/cluster/figures');
       expect(members[idOf(leader)]?.memory_bytes.map((bytes) => bytes && size(bytes))).toContain(shown);
 
       await page.getByRole('link', { name: idOf(first) }).focus();
       await page.keyboard.press('Enter');
-      await expect
-        .poll(() => page.locator('[aria-current="true"]').textContent(), { timeout: shownMs })
-        .toBe(idOf(first));
+      await expect.poll(() => page.locator('[aria-current="true"]').textContent()).toBe(idOf(first));
 
       await cluster.kill(second);
       await text(`${idOf(second)} does not respond.`);
@@ -186,7 +182,7 @@ describeInBrowser('the page of the cluster', () => {
       // A page that is opened now shows what the last member knows.
       await page.goto(`${cluster.url(first)}/ui/#/services`);
       await page.reload();
-      await page.locator('h1').waitFor({ timeout: shownMs });
+      await page.locator('h1').waitFor();
     } finally {
       await cluster.stop();
     }
@@ -209,7 +205,7 @@ describeInBrowser('the page of the cluster', () => {
         const canvas = document.querySelectorAll('canvas')[2];
         return canvas.getContext('2d').getImageData(canvas.width * ${share}, 0, 1, canvas.height).data.some(Boolean);
       })()`);
-    await expect.poll(() => isDrawnAt(0.02), { timeout: shownMs }).toBe(true);
+    await expect.poll(() => isDrawnAt(0.02)).toBe(true);
     expect(await isDrawnAt(0.5)).toBe(false);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { startCluster } from '../harness/cluster.ts';
+import { defaultRequestLimits, startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 
@@ -14,7 +14,7 @@ const listen = (name: string, query: string) => `{
 
 describeInBrowser('an EventSource', () => {
   it('resumes after the cluster had no leader, while other clients get status 503', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ env: defaultRequestLimits });
     try {
       await using page = await openUi(cluster.url(0));
       const seen = (name: string) => page.evaluate(`seen.${name}`) as Promise<string[]>;

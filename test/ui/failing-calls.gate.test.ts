@@ -29,9 +29,7 @@ describeInBrowser('a service that fails its callers', () => {
     };
     const expectIcons = (where: string, colours: readonly string[]) =>
       expect
-        .poll(() => page.locator(`${where} .icon`).evaluateAll((all) => all.map(({ classList }) => classList[1])), {
-          timeout: 60_000,
-        })
+        .poll(() => page.locator(`${where} .icon`).evaluateAll((all) => all.map(({ classList }) => classList[1])))
         .toEqual(colours);
     const countOf = async (text: RegExp) => (await page.locator('main').textContent())?.match(text)?.length;
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { patientRequests, startCluster } from '../harness/cluster.ts';
+import { startCluster } from '../harness/cluster.ts';
 import { until } from '../process/regions/region.ts';
 import { adminToken, ask, ca } from '../server/security/secured.ts';
 import { describeInBrowser, openUi } from './browser.ts';
@@ -11,7 +11,7 @@ import { button, hasCertutil, signIn, trustCa } from './secured-ui.ts';
 describeInBrowser('the web UI of a secure cluster', () => {
   it.runIf(hasCertutil)('reads from another member in all tabs when its own member fails', async () => {
     await trustCa();
-    const cluster = await startCluster({ manual: true, env: { ...patientRequests, MANIFEST_SECURE: 'true' } });
+    const cluster = await startCluster({ manual: true, env: { MANIFEST_SECURE: 'true' } });
     onTestFinished(() => cluster.stop());
     for (const i of [0, 1, 2]) cluster.startMember(i);
     const [own = '', ...others] = cluster.urls.map((url) => url.replace('http:', 'https:'));
@@ -36,7 +36,7 @@ describeInBrowser('the web UI of a secure cluster', () => {
     expect(workers).toHaveLength(1);
     // The pages load the code of all other pages after 10 s, and the feed has found the other members by then.
     const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /cluster-page-.*js$/.test(name))`;
-    await expect.poll(() => second.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
+    await expect.poll(() => second.evaluate(isLoaded)).toBe(true);
 
     await cluster.kill(0);
     await register('orders');

@@ -32,9 +32,6 @@ async function register(url: string, all: Readonly<Record<string, readonly strin
   client.close();
 }
 
-/** The machine can be busy. */
-const patience = { timeout: 60_000 };
-
 describeInBrowser('the graph', () => {
   let registry: TestRegistry;
   beforeAll(async () => {
@@ -49,7 +46,7 @@ describeInBrowser('the graph', () => {
       page,
       '7 services start in 4 steps. mail is missing. planner and reviewer depend on each other.',
     ).waitFor();
-    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(7);
+    await expect.poll(() => page.locator('.sheet [data-name]').count()).toBe(7);
     expect(await page.locator('dt:text-is("Step 4") + dd').textContent()).toBe('shop');
     await expectAccessible(page);
     expect(page.errors).toEqual([]);
@@ -81,10 +78,10 @@ describeInBrowser('the graph', () => {
     expect(page.url()).toContain('#/graph/accounts?show=related');
     await page.getByText('Without accounts: ').waitFor();
     const field = page.getByLabel('Service', { exact: true });
-    await expect.poll(() => field.inputValue(), patience).toBe('accounts');
+    await expect.poll(() => field.inputValue()).toBe('accounts');
     await field.fill('shop');
     await field.press('Enter');
-    await expect.poll(() => page.url(), patience).toContain('#/graph/shop?show=related');
+    await expect.poll(() => page.url()).toContain('#/graph/shop?show=related');
   });
 
   it('draws services in their final places at once', async () => {
@@ -117,7 +114,7 @@ describeInBrowser('the graph', () => {
       await page.waitForTimeout(1_000);
       expect(await gateway.boundingBox()).toEqual(before);
       await page.getByRole('heading', { level: 1 }).hover();
-      await expect.poll(() => names.count(), patience).toBe(6);
+      await expect.poll(() => names.count()).toBe(6);
       expect(await gateway.boundingBox()).not.toEqual(before);
     },
   );
@@ -155,7 +152,7 @@ describeInBrowser('the graph', () => {
       await using page = await openUi(other.url, { path });
       const text = page.locator(`.sheet [data-name="${name}"] > span:not(.spoken)`);
       const hidden = () => text.evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth);
-      await expect.poll(hidden, patience).toBe(0);
+      await expect.poll(hidden).toBe(0);
       const { y = 0, height = 0 } = (await text.boundingBox()) ?? {};
       const buttons = await page.locator('.diagram .zoom').boundingBox();
       expect(y + height).toBeLessThanOrEqual(buttons?.y ?? 0);
@@ -177,7 +174,7 @@ describeInBrowser('the graph', () => {
     const shortened = page.locator(`.sheet [data-name="${name}-0"] .name`);
     const hiddenOf = async (selector: string) =>
       shortened.locator(selector).evaluate(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth);
-    await expect.poll(() => hiddenOf('span'), patience).toBeGreaterThan(0);
+    await expect.poll(() => hiddenOf('span')).toBeGreaterThan(0);
     expect(await hiddenOf('xpath=.')).toBe(0);
   });
 
@@ -330,7 +327,7 @@ describeInBrowser('the graph', () => {
     await links.getByText('zz-missing').waitFor();
     await page.getByRole('button', { name: 'Show 50 more' }).focus();
     await page.keyboard.press('Enter');
-    await expect.poll(() => links.count(), patience).toBe(152);
+    await expect.poll(() => links.count()).toBe(152);
     expect(await page.evaluate('document.activeElement.dataset.name')).toBe('service-200');
   });
 
@@ -361,21 +358,21 @@ describeInBrowser('the graph', () => {
     expect(await page.locator('.diagram').count()).toBe(0);
     await start.getByRole('link', { name: 'service-107' }).click();
     await page.getByText('Without service-107: service-117 and service-299 break, and 18 others indirectly.').waitFor();
-    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(31);
+    await expect.poll(() => page.locator('.sheet [data-name]').count()).toBe(31);
     // "Back" changes what is below the pointer.
     await page.locator('.sheet [data-name=service-117]').click();
     await page.getByText('Without service-117: service-127 breaks').waitFor();
-    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(30);
+    await expect.poll(() => page.locator('.sheet [data-name]').count()).toBe(30);
     await page.goBack();
     await page.getByText('Without service-107: ').waitFor();
-    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(31);
+    await expect.poll(() => page.locator('.sheet [data-name]').count()).toBe(31);
     await page.locator('.sheet [data-name=service-117]').hover();
     await page.getByText('Without service-117: ').waitFor();
     await page.goBack();
     await start.waitFor();
     await page.goForward();
     await page.getByRole('link', { name: 'All services' }).click();
-    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(300);
+    await expect.poll(() => page.locator('.sheet [data-name]').count()).toBe(300);
     expect(page.errors).toEqual([]);
   });
 });

@@ -229,10 +229,10 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services?status=attention&owner=shop' });
     const names = () => page.locator('table.services td a').allTextContents();
-    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-db']);
+    await expect.poll(names).toEqual(['shop-db']);
     await page.getByText('1 service', { exact: true }).waitFor();
     await page.goto(`${registry.url}/ui/#/services?name=shop`);
-    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-db', 'shop-mail', 'shop-web']);
+    await expect.poll(names).toEqual(['shop-db', 'shop-mail', 'shop-web']);
   });
 
   it('labels a large service where its failed instance is', async () => {

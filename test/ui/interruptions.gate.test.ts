@@ -2,9 +2,6 @@ import { expect, it } from 'vitest';
 import { describeInBrowser, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
-/** The machine can be busy. */
-const patience = { timeout: 20_000 };
-
 describeInBrowser('a page that stays open', () => {
   it('adds new changes after the mouse has opened the menu of a link', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
@@ -12,7 +9,7 @@ describeInBrowser('a page that stays open', () => {
     await page.locator('.change .when').first().click({ button: 'right' });
     await page.getByRole('heading', { level: 1 }).hover();
     for (const instance of instancesOf('mail', 1)) await registry.register(instance);
-    await expect.poll(() => page.locator('.change').first().textContent(), patience).toContain('mail-1');
+    await expect.poll(() => page.locator('.change').first().textContent()).toContain('mail-1');
   });
 
   it('keeps the part of the diagram that somebody has scrolled to', async () => {
@@ -26,7 +23,7 @@ describeInBrowser('a page that stays open', () => {
     const isAtTop = await area.evaluate(({ scrollTop }) => scrollTop < 100);
     await page.mouse.move(900, 500);
     await page.mouse.wheel(0, isAtTop ? 5_000 : -5_000);
-    await expect.poll(distance, patience).toBeGreaterThan(500);
+    await expect.poll(distance).toBeGreaterThan(500);
     for (const instance of instancesOf('mail', 1)) await registry.register(instance);
     await area.getByText('mail').waitFor();
     expect(await distance()).toBeGreaterThan(500);
@@ -39,7 +36,7 @@ describeInBrowser('a page that stays open', () => {
     const status = page.getByRole('status').filter({ hasText: 'billing-2 is not registered.' });
     const announced = await status.textContent();
     const age = page.locator('.gone time');
-    await expect.poll(() => age.textContent(), patience).not.toBe(await age.textContent());
+    await expect.poll(() => age.textContent()).not.toBe(await age.textContent());
     expect(await status.textContent()).toBe(announced);
   });
 });

@@ -14,7 +14,7 @@ describeInBrowser('what a page shows', () => {
     await registerOne(registry, 'billing');
     for (const tab of tabs) await headline(tab, '1 instance of 1 service').waitFor();
     const polls = async () => (await registry.calls.status()).members[0]?.figures?.watchers;
-    await expect.poll(polls, { timeout: 30_000 }).toBe(1);
+    await expect.poll(polls).toBe(1);
   });
 
   it('is current again after the browser has ended the shared worker', async () => {
@@ -98,7 +98,7 @@ describeInBrowser('what a page shows', () => {
     using proxy = await startProxy(registry.url);
     await using page = await openUi(proxy.url);
     const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /layout-worker-.*js$/.test(name))`;
-    await expect.poll(() => page.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
+    await expect.poll(() => page.evaluate(isLoaded)).toBe(true);
     proxy.failing = '/ui';
     await page.getByRole('link', { name: 'Graph' }).click();
     await page.locator('.sheet [data-name=billing]').waitFor();

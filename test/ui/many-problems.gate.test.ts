@@ -9,7 +9,7 @@ describeInBrowser('a service that is not among the worst 100 problems', () => {
     await using registry = await startWith(instances.map((instance) => ({ ...instance, ttl })));
     await registry.advance(31_000);
     const lastProblem = async () => (await registry.overview()).problems[100]?.service;
-    await expect.poll(lastProblem, { timeout: 20_000 }).toBeDefined();
+    await expect.poll(lastProblem).toBeDefined();
     await using page = await openUi(registry.url, { path: `/services/${await lastProblem()}` });
     expect(await page.locator('.service-instances tbody time').last().textContent()).toMatch(/ ago$/);
   });
@@ -23,7 +23,7 @@ describeInBrowser('a service that is not among the worst 100 problems', () => {
     ]);
     await registry.advance(31_000);
     const lastProblem = async () => (await registry.overview()).problems[100]?.service;
-    await expect.poll(lastProblem, { timeout: 20_000 }).toBe('pdf-export');
+    await expect.poll(lastProblem).toBe('pdf-export');
     await using page = await openUi(registry.url);
     await page.getByTitle('billing: 1 of 1 serving').waitFor();
     expect(await page.getByTitle('pdf-export: missing').count()).toBe(1);

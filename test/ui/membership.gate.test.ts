@@ -21,12 +21,12 @@ describeInBrowser('a page that stays open while the members change', () => {
       await page.getByText('Live from node-1').waitFor();
       for (const i of [1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peersOf(cluster, 0, i), MANIFEST_JOIN: 'true' });
       const isTolerant = async () => (await cluster.status(0)).failures_tolerated === 1 || undefined;
-      await waitFor(isTolerant, { timeoutMs: 60_000, what: 'three voters' });
+      await waitFor(isTolerant, { what: 'three voters' });
       await headline(page, '3 instances are serving').waitFor();
       // The page knows all members when it has asked each of them for its watchers.
       for (const url of cluster.urls.slice(1)) {
         const isAsked = async () => (await (await fetch(`${url}/v1/metrics`)).text()).includes('/watchers"');
-        await expect.poll(isAsked, { timeout: 30_000, interval: 500 }).toBe(true);
+        await expect.poll(isAsked, { interval: 500 }).toBe(true);
       }
       await cluster.kill(0);
       await page.getByText(/Live from node-[23]/).waitFor();
@@ -43,12 +43,9 @@ describeInBrowser('a page that stays open while the members change', () => {
       const register = (body: object) => call(cluster.url(0), 'POST', '/v1/services', body);
       const overviewAt = async (i: number) => (await fetch(`${cluster.url(i)}/v1/overview`)).json();
       const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 };
-      const patient = { timeout: 60_000 };
-      await expect
-        .poll(async () => (await register({ ...registration('web', 'web-1'), ttl })).status, patient)
-        .toBe(201);
+      await expect.poll(async () => (await register({ ...registration('web', 'web-1'), ttl })).status).toBe(201);
       const problems = expect.arrayContaining([expect.objectContaining({ service: 'web', kind: 'expired' })]);
-      await expect.poll(() => overviewAt(0), patient).toMatchObject({ problems, failures_known_since: null });
+      await expect.poll(() => overviewAt(0)).toMatchObject({ problems, failures_known_since: null });
       // Afterwards, node-3 gets a snapshot instead of the changes.
       const lasting = { ttl: { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 } };
       for (let i = 0; i < 100; i++) await register(registration(`billing-${i}`, `billing-${i}`, lasting));
@@ -77,7 +74,7 @@ describeInBrowser('a page that stays open while the members change', () => {
         // The files of the other pages are loaded a little later.
         const hasFiles =
           "performance.getEntriesByType('resource').some(({ name }) => /cluster-page-[^/]*\\.js$/.test(name))";
-        await expect.poll(() => page.evaluate(hasFiles), { timeout: 60_000 }).toBe(true);
+        await expect.poll(() => page.evaluate(hasFiles)).toBe(true);
         const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
         await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
         await cluster.kill(0);

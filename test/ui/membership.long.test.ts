@@ -9,7 +9,7 @@ import { describeInBrowser, headline, openUi } from './browser.ts';
 
 describeInBrowser('a page that stays open while the members change', () => {
   it('lists a failed member as a problem, and does not offer to remove another one after its removal', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     try {
       await cluster.leader(60_000);
       await using page = await openUi(cluster.url(0));
@@ -33,7 +33,7 @@ describeInBrowser('a page that stays open while the members change', () => {
   });
 
   it('leads from a member that has lost its data to the members that show the services', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     try {
       await cluster.kill(0);
       await rm(cluster.members[0]?.dataDirectory ?? '', { recursive: true });

@@ -2,9 +2,6 @@ import { expect, it } from 'vitest';
 import { describeInBrowser, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
-/** The machine can be busy. */
-const patience = { timeout: 20_000 };
-
 describeInBrowser('another URL of the same page', () => {
   it('leaves the focus in a filter of older changes', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
@@ -28,9 +25,9 @@ describeInBrowser('another URL of the same page', () => {
     // As a result of the search does, which is visible at each position.
     await page.evaluate(`location.hash = '#/services?tag=core'`);
     await page.getByText('80 of 8').waitFor();
-    await expect.poll(() => page.evaluate('scrollY'), patience).toBe(0);
+    await expect.poll(() => page.evaluate('scrollY')).toBe(0);
     await page.goBack();
-    await expect.poll(() => page.evaluate('scrollY'), patience).toBe(1000);
+    await expect.poll(() => page.evaluate('scrollY')).toBe(1000);
   });
 
   it('names the filter that the page of a revision keeps', async () => {

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
-import { startCluster } from '../harness/cluster.ts';
+import { defaultRequestLimits, startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { isLongRun } from '../long-run.ts';
@@ -17,7 +17,7 @@ const hasChart = `(() => {
 
 describeInBrowser('a page that stays open', () => {
   it('follows a killed leader, a lost connection and a restart of all members', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ env: defaultRequestLimits });
     try {
       const leader = await cluster.leader();
       const other = (leader + 1) % 3;
@@ -29,7 +29,7 @@ describeInBrowser('a page that stays open', () => {
 
       // The page came from the leader. Its data now comes from another member, and the other pages are loaded already.
       const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /cluster-page-.*js$/.test(name))`;
-      await expect.poll(() => page.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
+      await expect.poll(() => page.evaluate(isLoaded)).toBe(true);
       await cluster.kill(leader);
       await headline(page, `${id(leader)} not reachable, tolerates no failure.`).waitFor();
       await page.getByText('Live from').waitFor();
@@ -56,7 +56,7 @@ describeInBrowser('a page that stays open', () => {
       await page.getByText('This page appears when its data can be read again.').waitFor();
       await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
       await page.getByText('Start the members, or restore the connection to them.').waitFor();
-      await expect.poll(() => page.evaluate(hasChart), { timeout: 60_000 }).toBe(true);
+      await expect.poll(() => page.evaluate(hasChart)).toBe(true);
       await page.getByRole('link', { name: 'Overview' }).click();
       await page.getByRole('heading', { name: / ago: \d+ instances/ }).waitFor();
 
@@ -76,11 +76,11 @@ describeInBrowser('a page that stays open', () => {
   });
 
   it('shows on every page what a member without data waits for, and shows the page afterwards', async () => {
-    const cluster = await startCluster({ manual: true });
+    const cluster = await startCluster({ manual: true, env: defaultRequestLimits });
     try {
       cluster.startMember(0);
       const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
-      await waitFor(isRunning, { timeoutMs: 60_000, what: 'the first member' });
+      await waitFor(isRunning, { what: 'the first member' });
       await using page = await openUi(cluster.url(0), { path: '/services/nobody' });
       await page.getByRole('heading', { name: 'node-1 is waiting.' }).waitFor();
       await page.getByText('Waiting for node-2 and node-3').waitFor();
@@ -102,7 +102,7 @@ describeInBrowser('a page that stays open', () => {
   it.runIf(isLongRun)(
     'shows the data on the disk of a member that starts without a majority, and its age',
     async () => {
-      const cluster = await startCluster();
+      const cluster = await startCluster({ env: defaultRequestLimits });
       try {
         await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
         // The disk learns that an entry is committed only with the next write.
@@ -110,9 +110,9 @@ describeInBrowser('a page that stays open', () => {
         for (const i of [0, 1, 2]) await cluster.kill(i);
         cluster.startMember(0);
         const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
-        await waitFor(isRunning, { timeoutMs: 60_000, what: 'the first member' });
+        await waitFor(isRunning, { what: 'the first member' });
         await using page = await openUi(cluster.url(0), { path: '/services' });
-        await page.getByText('No leader: old data from disk').waitFor({ timeout: 30_000 });
+        await page.getByText('No leader: old data from disk').waitFor();
         await page.getByRole('link', { name: 'billing', exact: true }).first().waitFor();
         await page
           .getByText(/^\d+ s ago:/)
@@ -176,7 +176,7 @@ describeInBrowser('a page that stays open', () => {
 
   // In the gate, the first test moves to another member, and `shell.gate.test.ts` has a page that cannot be loaded.
   it.runIf(isLongRun)('offers a page at another member if its own has failed before the page was loaded', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ env: defaultRequestLimits });
     try {
       const own = ((await cluster.leader()) + 1) % 3;
       await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));

@@ -9,7 +9,7 @@ describeInBrowser('a page that stays open', () => {
   it.each(['SIGKILL', 'SIGTERM'] as const)(
     'follows a restart without the member of the page, after %s',
     async (signal) => {
-      const cluster = await startCluster();
+      const cluster = await startCluster({ hasDefaultTimers: true });
       try {
         const listed = async () => (await fetch(`${cluster.url(1)}/v1/services/manifest/instances`)).text();
         await expect.poll(listed, { timeout: 60_000 }).toContain(cluster.url(0));
@@ -32,7 +32,7 @@ describeInBrowser('a page that stays open', () => {
   );
 
   it('names a member that responds in commands and links, after the member of the page has failed', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     try {
       const own = ((await cluster.leader()) + 1) % 3;
       await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));
@@ -61,7 +61,7 @@ describeInBrowser('a page that stays open', () => {
   });
 
   it('shows the watchers of all members, and warns if some members did not respond', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     const watching = new AbortController();
     try {
       const leader = await cluster.leader();
@@ -84,7 +84,7 @@ describeInBrowser('a page that stays open', () => {
   });
 
   it('finds a member within seconds that was away when the page was opened', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     try {
       await cluster.kill(2);
       await using page = await openUi(cluster.url(0));
@@ -106,7 +106,7 @@ describeInBrowser('a page that stays open', () => {
   it('shows failed members while no services are registered, and old data if it is opened without a leader', async () => {
     // Otherwise the failed members are soon services that need attention.
     const env = { MANIFEST_UNHEALTHY_AFTER: '3000', MANIFEST_REMOVE_AFTER: '6000' };
-    const cluster = await startCluster({ env });
+    const cluster = await startCluster({ hasDefaultTimers: true, env });
     try {
       await using page = await openUi(cluster.url(0));
       await page.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
@@ -143,7 +143,7 @@ describeInBrowser('a page that stays open', () => {
   });
 
   it('offers a page at another member while its own hangs, and shows the page when it continues', async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster({ hasDefaultTimers: true });
     try {
       const own = ((await cluster.leader()) + 1) % 3;
       await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));

@@ -34,7 +34,7 @@ describeInBrowser('the overview', () => {
 
     await using page = await openUi(registry.url);
     await expect
-      .poll(() => client.overview(), { timeout: 30_000 })
+      .poll(() => client.overview())
       .toMatchObject({
         instances: 4,
         instances_up: 3,
@@ -232,9 +232,9 @@ describeInBrowser('the overview', () => {
     const names = () => page.locator('.problems li b').allTextContents();
     await page.locator('.problems').getByRole('link', { name: 'mail', exact: true }).hover();
     await advise(page);
-    await expect.poll(names, { timeout: 30_000 }).toEqual(['mail', 'Cluster']);
+    await expect.poll(names).toEqual(['mail', 'Cluster']);
     await page.getByRole('heading', { level: 1 }).hover();
-    await expect.poll(names, { timeout: 30_000 }).toEqual(['Cluster', 'mail']);
+    await expect.poll(names).toEqual(['Cluster', 'mail']);
   });
 
   it('shows a service whose instances are all gone, even when it was the only one', async () => {
@@ -344,7 +344,7 @@ describeInBrowser('the overview', () => {
       expect(await names()).toEqual(['mail', 'billing']);
       expect(await page.getByText('At risk').isVisible()).toBe(false);
       await page.getByRole('heading', { level: 1 }).hover();
-      await expect.poll(names, { timeout: 30_000 }).toEqual(['billing']);
+      await expect.poll(names).toEqual(['billing']);
     },
   );
 
@@ -396,7 +396,7 @@ describeInBrowser('the overview', () => {
       await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
       // The order in which they have to start again.
       const steps = () => page.locator('.startup dd .name').allTextContents();
-      await expect.poll(steps, { timeout: 30_000 }).toEqual(['vault', 'accounts', 'gateway']);
+      await expect.poll(steps).toEqual(['vault', 'accounts', 'gateway']);
       expect(page.errors).toEqual([]);
     },
   );

@@ -16,6 +16,6 @@ export async function expectReadable(page: Page, texts: readonly string[]): Prom
         .map(({ textContent }) => textContent),
     );
   await expect
-    .poll(readable, { timeout: 30_000, message: `at ${page.viewportSize()?.width} px` })
+    .poll(readable, { message: `at ${page.viewportSize()?.width} px` })
     .toEqual(expect.arrayContaining([...texts]));
 }

@@ -13,7 +13,7 @@ export async function startWith(instances: readonly RegistrationBody[]) {
   for (let i = 0; i < instances.length; i += atOnce) {
     const registerSome = () => Promise.all(instances.slice(i, i + atOnce).map((instance) => client.register(instance)));
     // A busy machine can pause the registry, which then rejects requests that were waiting.
-    await waitFor(registerSome, { timeoutMs: 60_000, what: 'the registrations' });
+    await waitFor(registerSome, { what: 'the registrations' });
   }
   return Object.assign(client, {
     url: registry.url,

@@ -161,13 +161,9 @@ describeInBrowser('the search', () => {
     await registry.deregister({ name: 'mail', id: 'mail-1' });
     await page.locator('.removed').getByText('mail-1').waitFor();
     for (const instance of instancesOf('mail-archive', 1)) await registry.register(instance);
-    await expect
-      .poll(titles, { timeout: 30_000 })
-      .toEqual(['mail', 'mail-1', 'mail-2', 'mail-3', 'mail-archive', 'mail-archive-1']);
+    await expect.poll(titles).toEqual(['mail', 'mail-1', 'mail-2', 'mail-3', 'mail-archive', 'mail-archive-1']);
     await page.getByRole('heading', { level: 1 }).hover();
-    await expect
-      .poll(titles, { timeout: 30_000 })
-      .toEqual(['mail', 'mail-archive', 'mail-2', 'mail-3', 'mail-archive-1']);
+    await expect.poll(titles).toEqual(['mail', 'mail-archive', 'mail-2', 'mail-3', 'mail-archive-1']);
   });
 
   it('shows how many instances a host has, and services that are only partly up', async () => {

@@ -12,9 +12,6 @@ import { describeInBrowser, expectAccessible, headline, looks, openUi } from './
 import { expectReadable } from './readable-table.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 
-/** The machine can be busy. */
-const patience = { timeout: 30_000 };
-
 const fleet = [
   ...instancesOf('billing', 2, { metadata: { owner: 'finance', dependencies: ['mail', 'pdf'], region: 'eu-1' } }),
   ...instancesOf('gateway', 1, { metadata: { dependencies: ['billing'] } }),
@@ -43,7 +40,7 @@ describeInBrowser('the page of a service', () => {
     await using registry = await startWith(instancesOf('billing', 1).map((instance) => ({ ...instance, ttl })));
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const times = page.locator('.service-instances .heading span');
-    await expect.poll(() => times.textContent(), patience).toBe('unhealthy after 150 s, removed after 100 min');
+    await expect.poll(() => times.textContent()).toBe('unhealthy after 150 s, removed after 100 min');
   });
 
   it('shows the scale of the leases without labels that overlap', async () => {
@@ -141,13 +138,13 @@ describeInBrowser('the page of a service', () => {
       ] as const) {
         const list = page.locator('.related > div', { has: page.getByRole('heading', { name: title }) });
         const names = related(graph, 'billing', direction, false).map(({ name }) => name);
-        await expect.poll(() => list.locator('li a:not(.soft)').allTextContents(), patience).toEqual(names);
+        await expect.poll(() => list.locator('li a:not(.soft)').allTextContents()).toEqual(names);
       }
       await page.getByText('and 1 indirectly').waitFor();
       const { changes } = await registry.history({ services: ['billing'], grouped: true });
       const links = page.locator('li.change a[href^="#/timeline/"]');
       const shown = () => links.evaluateAll((all) => all.map((link) => link.getAttribute('href')?.split(/[/?]/)[2]));
-      await expect.poll(shown, patience).toEqual(changes.map(({ revision }) => String(revision)));
+      await expect.poll(shown).toEqual(changes.map(({ revision }) => String(revision)));
       expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
       await expectAccessible(page);
       expect(page.errors).toEqual([]);
@@ -167,7 +164,7 @@ describeInBrowser('the page of a service', () => {
       await page.locator('.why', { hasText: /billing-2.*drain|drain.*billing-2/ }).waitFor();
       const icons = page.locator('.service-instances tbody td:first-child > svg');
       const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
-      await expect.poll(names, patience).toEqual(['draining', ...Array(11).fill('up')]);
+      await expect.poll(names).toEqual(['draining', ...Array(11).fill('up')]);
       await page.locator('dt', { hasText: 'weight' }).waitFor();
       await page.locator('li.change', { hasText: 'billing-2 draining false → true' }).waitFor();
       expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
@@ -183,7 +180,7 @@ describeInBrowser('the page of a service', () => {
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const icons = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child > svg');
     const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
-    await expect.poll(names, patience).toEqual(['unhealthy', 'draining']);
+    await expect.poll(names).toEqual(['unhealthy', 'draining']);
     // The browser shows only "…" for a button that does not fit into its cell.
     const cell = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child');
     expect(await cell.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
@@ -212,9 +209,9 @@ describeInBrowser('the page of a service', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const heartbeat = page.locator('tbody td:last-child');
-    await expect.poll(() => heartbeat.textContent(), patience).toBe('2 min ago');
+    await expect.poll(() => heartbeat.textContent()).toBe('2 min ago');
     await registry.heartbeat({ name: 'billing', id: 'billing-1' });
-    await expect.poll(() => heartbeat.textContent(), patience).toMatch(/^\d+ s ago$/);
+    await expect.poll(() => heartbeat.textContent()).toMatch(/^\d+ s ago$/);
   });
 
   it('keeps the number of healthy instances on one line of the headline', async () => {
@@ -301,7 +298,7 @@ describeInBrowser('the page of a service', () => {
           const { top, bottom } = element.getBoundingClientRect();
           return top >= 0 && bottom <= innerHeight;
         });
-      await expect.poll(isVisible, { timeout: 60_000 }).toBe(true);
+      await expect.poll(isVisible).toBe(true);
     }
   });
 
@@ -362,9 +359,9 @@ describeInBrowser('the page of a service', () => {
     expect(await page.locator('tbody tr').count()).toBe(12);
     await page.getByRole('button', { name: 'Show 2 more' }).focus();
     await page.keyboard.press('Enter');
-    await expect.poll(() => page.locator('tbody tr').count(), patience).toBe(14);
+    await expect.poll(() => page.locator('tbody tr').count()).toBe(14);
     const first = page.locator('tbody tr:nth-child(13) button');
-    await expect.poll(() => first.evaluate((button) => button === document.activeElement), patience).toBe(true);
+    await expect.poll(() => first.evaluate((button) => button === document.activeElement)).toBe(true);
   });
 
   it('shows the few instances first that a deployment has left behind', async () => {
@@ -394,13 +391,13 @@ describeInBrowser('the page of a service', () => {
       expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late']);
       const [first] = instancesOf('billing', 1);
       if (first) await registry.register({ ...first, id: 'billing-0' });
-      await expect.poll(ids, patience).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
+      await expect.poll(ids).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
       // One that is gone keeps its place, as in a deployment with new ids.
       await registry.deregister({ name: 'billing', id: 'billing-1' });
       await page.locator('.removed').getByRole('button', { name: 'billing-1, removed' }).waitFor();
       expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
       await page.getByRole('heading', { level: 1 }).hover();
-      await expect.poll(ids, patience).toEqual(['billing-late', 'billing-0', 'billing-2']);
+      await expect.poll(ids).toEqual(['billing-late', 'billing-0', 'billing-2']);
     },
   );
 
@@ -410,7 +407,7 @@ describeInBrowser('the page of a service', () => {
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.getByRole('button', { name: 'Show 3 more' }).focus();
     await page.keyboard.press('Enter');
-    await expect.poll(() => page.evaluate('document.activeElement.textContent'), patience).toBe('service-22');
+    await expect.poll(() => page.evaluate('document.activeElement.textContent')).toBe('service-22');
   });
 
   it('keeps the focus on the button that copies, even on pages without encryption', async () => {
@@ -463,7 +460,7 @@ describeInBrowser('the page of a service', () => {
     await page.getByText('Owner finance · MCP, REST').waitFor();
     await page.getByText(/^Last seen: ledger-1 at 10\.0\.0\.9:9000, version 1\.1\.0, [67]\d s ago$/).waitFor();
     const needs = page.locator('.related > div', { has: page.getByRole('heading', { name: 'Needs' }) });
-    await expect.poll(() => needs.locator('a').allTextContents(), patience).toEqual(['ledger-db', 'mail']);
+    await expect.poll(() => needs.locator('a').allTextContents()).toEqual(['ledger-db', 'mail']);
     await needs.getByRole('img', { name: 'missing' }).waitFor();
     await expectAccessible(page);
   });

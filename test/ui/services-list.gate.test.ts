@@ -4,7 +4,7 @@ import { describeInBrowser, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 async function expectListed(page: Page, names: readonly string[]): Promise<void> {
-  await expect.poll(() => page.locator('table.services td b').allTextContents(), { timeout: 20_000 }).toEqual(names);
+  await expect.poll(() => page.locator('table.services td b').allTextContents()).toEqual(names);
 }
 
 describeInBrowser('the list of services', () => {

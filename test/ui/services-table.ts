@@ -11,5 +11,5 @@ export function rowsOf(page: Ui): Promise<string[][]> {
 }
 
 export async function expectNames(page: Ui, ...names: readonly string[]): Promise<void> {
-  await expect.poll(async () => (await rowsOf(page)).map(([name]) => name), { timeout: 30_000 }).toEqual(names);
+  await expect.poll(async () => (await rowsOf(page)).map(([name]) => name)).toEqual(names);
 }

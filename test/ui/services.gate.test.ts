@@ -205,7 +205,7 @@ describeInBrowser('the services page', () => {
           strokes: element.querySelector('path')?.getAttribute('d')?.split('M').length ?? 0,
           isCut: element.scrollWidth > element.clientWidth,
         }));
-      await expect.poll(async () => (await measured()).isCut, { timeout: 30_000 }).toBe(false);
+      await expect.poll(async () => (await measured()).isCut).toBe(false);
       const { strokes } = await measured();
       expect(strokes - 1).toBeGreaterThanOrEqual(15);
       expect((strokes - 1) % 5).toBe(0);
@@ -356,7 +356,7 @@ describeInBrowser('the services page', () => {
     `);
     const drawn = () => page.locator('table.services td:first-child a').count();
     await page.getByLabel('Name starts with').fill('service');
-    await expect.poll(() => page.locator('tr[aria-rowindex]').count(), { timeout: 30_000 }).toBe(60);
+    await expect.poll(() => page.locator('tr[aria-rowindex]').count()).toBe(60);
     await Promise.all(instancesOf('other', 1).map((instance) => registry.register(instance)));
     await headline(page, '61 instances').waitFor();
     expect(await drawn()).toBe(0);
@@ -367,7 +367,7 @@ describeInBrowser('the services page', () => {
         return document.querySelectorAll('table.services td:first-child a').length;
       })()`);
       expect(inFrame).toBe(5 * (frame - 1));
-      await expect.poll(drawn, { timeout: 30_000 }).toBe(5 * frame);
+      await expect.poll(drawn).toBe(5 * frame);
     }
   });
 

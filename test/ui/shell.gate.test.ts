@@ -75,7 +75,7 @@ describeInBrowser('the web UI', () => {
     await page.route('**/v1/cluster', (route) => route.continue().then(() => statuses.push(route)));
     await page.route('**/v1/history?*', async (route) => {
       const before = statuses.length;
-      await waitFor(() => statuses[Math.max(before, 1)], { timeoutMs: 60_000, what: 'the next status' });
+      await waitFor(() => statuses[Math.max(before, 1)], { what: 'the next status' });
       await route.continue();
     });
     await page.reload();

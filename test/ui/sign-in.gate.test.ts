@@ -29,7 +29,7 @@ async function setUp() {
   for (const [i, instance] of instancesOf('billing', 2).entries()) {
     const body = { ...instance, metadata: { environment: ['production', 'staging'][i] } };
     // A busy machine can pause the member, which then rejects the requests that were waiting.
-    await waitFor(() => member.registry.register(body), { timeoutMs: 60_000, what: 'the registration' });
+    await waitFor(() => member.registry.register(body), { what: 'the registration' });
   }
   const isDraining = async () =>
     (await member.registry.getInstances('billing', {})).value.some((each) => each.draining);
@@ -147,7 +147,7 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     const body = JSON.stringify({ issuer: provider.issuer, client_id: 'manifest', redirect_uri: `${url}/ui/` });
     const start = () =>
       fetch(`${url}/sign-in/start`, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
-    await expect.poll(async () => (await start()).status, { timeout: 30_000 }).toBe(503);
+    await expect.poll(async () => (await start()).status).toBe(503);
     await page.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
     await alert('The member cannot reach the provider');
   });

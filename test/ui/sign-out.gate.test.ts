@@ -1,6 +1,7 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { screens } from '../harness/chromium.ts';
+import { expectWithin } from '../harness/wait-for.ts';
 import { adminToken } from '../server/security/secured.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 import { startProxy } from './live-pages.ts';
@@ -84,9 +85,10 @@ describeInBrowser('a sign-out', () => {
     // The proxy never responds to the next long poll, so only the browser can end that request.
     proxy.holdsLongPolls = true;
     await member.must(adminToken, 'POST', 'services', instancesOf('orders', 1)[0]);
-    await expect.poll(() => proxy.held.size, { timeout: 30_000 }).toBe(1);
+    await expect.poll(() => proxy.held.size).toBe(1);
     await button(page, 'Sign out').click();
     await page.getByRole('heading', { name: 'Sign in to Manifest' }).waitFor();
-    await expect.poll(() => proxy.held.size, { timeout: 8_000 }).toBe(0);
+    // The feed itself gives up a long poll after more than 10 s.
+    await expectWithin(8_000, () => expect(proxy.held.size).toBe(0));
   });
 });

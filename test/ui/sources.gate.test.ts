@@ -51,9 +51,9 @@ describeInBrowser('sources in the web UI', () => {
     await page.getByRole('link', { name: 'Services', exact: true }).click();
     const listed = () => page.locator('table.services td b').allTextContents();
     await page.getByRole('searchbox', { name: 'Region' }).fill('us');
-    await expect.poll(listed, { timeout: 20_000 }).toEqual(['web']);
+    await expect.poll(listed).toEqual(['web']);
     await page.getByRole('searchbox', { name: 'Region' }).fill('eu');
-    await expect.poll(listed, { timeout: 20_000 }).toContain('mail');
+    await expect.poll(listed).toContain('mail');
     expect(page.errors).toEqual([]);
   });
 });

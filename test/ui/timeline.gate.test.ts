@@ -18,9 +18,6 @@ function instanceOf(name: string, number: number, unhealthy_after = 1_800) {
   };
 }
 
-/** The machine can be busy. */
-const patience = { timeout: 60_000 };
-
 describeInBrowser('the timeline', () => {
   it('reports that a revision after the latest one does not exist', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
@@ -256,7 +253,7 @@ describeInBrowser('the timeline', () => {
     await page.getByRole('button', { name: 'Paused, 1 new' }).waitFor();
     expect(await rows.first().textContent()).not.toContain('mail');
     await page.getByRole('heading', { level: 1 }).hover();
-    await expect.poll(() => rows.first().textContent(), patience).toContain('mail-1 registered 1.0.0 at 10.0.0.1');
+    await expect.poll(() => rows.first().textContent()).toContain('mail-1 registered 1.0.0 at 10.0.0.1');
     await page.getByRole('button', { name: 'Pause' }).waitFor();
   });
 
@@ -291,7 +288,7 @@ describeInBrowser('the timeline', () => {
     const bar = page.locator('.history-chart rect:not(.failures)').last();
     await bar.waitFor();
     await quiet.advance(1_200_000);
-    await expect.poll(async () => (await bar.boundingBox())?.x, patience).toBeLessThan(300);
+    await expect.poll(async () => (await bar.boundingBox())?.x).toBeLessThan(300);
     expect((await bar.boundingBox())?.width).toBeGreaterThan(3);
   });
 
@@ -310,12 +307,12 @@ describeInBrowser('the timeline', () => {
       await page.evaluate('formatted = 0');
       for (let i = 0; i < 4; i++) {
         const before = await age.textContent();
-        await expect.poll(() => age.textContent(), patience).not.toBe(before);
+        await expect.poll(() => age.textContent()).not.toBe(before);
       }
       return page.evaluate('formatted');
     };
     // The page reads the history again whenever its long poll ends, and on a slow machine that can fall between the ticks.
-    await expect.poll(formattedInFourTicks, patience).toBe(0);
+    await expect.poll(formattedInFourTicks).toBe(0);
   });
 
   it('leads to older changes from a page without any, which is only the part that was searched', async () => {
@@ -329,7 +326,7 @@ describeInBrowser('the timeline', () => {
     await page.goto(`${registry.url}/ui/?#/timeline?service=ledger`);
     await page.getByText(/^No matching changes in the last \d+ \w+\./).waitFor();
     await page.getByRole('link', { name: 'Older changes' }).click();
-    await expect.poll(() => page.url(), patience).toContain('service=ledger&before=7');
+    await expect.poll(() => page.url()).toContain('service=ledger&before=7');
   });
 
   it('pages to older changes', async () => {
@@ -339,14 +336,14 @@ describeInBrowser('the timeline', () => {
     await using page = await openUi(many.url, { path: '/timeline', size: 'phone' });
     await page.getByRole('link', { name: 'Older changes' }).click();
     await expect
-      .poll(() => page.locator('.change .what').allTextContents(), patience)
+      .poll(() => page.locator('.change .what').allTextContents())
       .toEqual([expect.stringContaining('service-1-1 registered')]);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
     // The pointer leaves this list just before the click on "Pause" of another one.
     await page.locator('.change').hover();
     await expectAccessible(page);
     await page.getByRole('link', { name: 'Back to the latest' }).click();
-    await expect.poll(() => page.locator('.change').count(), patience).toBe(100);
+    await expect.poll(() => page.locator('.change').count()).toBe(100);
     // A page has no more, so nobody knows how many are new.
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('button', { name: 'Resume' }).waitFor();
@@ -369,7 +366,7 @@ describeInBrowser('the timeline', () => {
     const rows = page.locator('.change .what');
     const older = page.getByRole('link', { name: 'Older changes' });
     const expectOldest = () =>
-      expect.poll(() => rows.allTextContents(), patience).toEqual([expect.stringContaining('oldest-1 registered')]);
+      expect.poll(() => rows.allTextContents()).toEqual([expect.stringContaining('oldest-1 registered')]);
     await older.scrollIntoViewIfNeeded();
     await rows.last().hover();
     await registerHundred('new');
@@ -381,16 +378,16 @@ describeInBrowser('the timeline', () => {
     await page.mouse.click(x + 5, y + 5);
     await expectOldest();
     await page.goBack();
-    await expect.poll(() => rows.first().textContent(), patience).toContain('old-100-1');
+    await expect.poll(() => rows.first().textContent()).toContain('old-100-1');
 
     await page.getByRole('link', { name: 'Back to the latest' }).click();
-    await expect.poll(() => rows.first().textContent(), patience).toContain('new-100-1');
+    await expect.poll(() => rows.first().textContent()).toContain('new-100-1');
     await page.locator('.change a').last().focus();
     await registerHundred('newest');
     await page.getByRole('button', { name: 'Paused, 100+ new' }).waitFor();
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    await expect.poll(() => rows.first().textContent(), patience).toContain('old-100-1');
+    await expect.poll(() => rows.first().textContent()).toContain('old-100-1');
   });
 
   // The gate checks above that the list pauses under the pointer, and that it pages to older changes.
@@ -407,7 +404,7 @@ describeInBrowser('the timeline', () => {
     const position = await page.evaluate('scrollY');
     // Not with hover(), which scrolls.
     await page.mouse.move(1200, 450);
-    await expect.poll(() => rows.last().textContent(), patience).toContain('new-1-1');
+    await expect.poll(() => rows.last().textContent()).toContain('new-1-1');
     expect(await page.evaluate('scrollY')).toBe(position);
   });
 });

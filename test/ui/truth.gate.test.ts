@@ -23,7 +23,7 @@ describeInBrowser('what a page states', () => {
       await page.getByRole('row', { name: /^up billing-3/ }).hover();
       return page.locator('.why').textContent();
     };
-    await expect.poll(whyUnderPointer, { timeout: 20_000 }).toContain('exit code 9');
+    await expect.poll(whyUnderPointer).toContain('exit code 9');
   });
 
   it('counts a crash as a failure, and a clean stop as none', async () => {

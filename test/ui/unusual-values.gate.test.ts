@@ -24,7 +24,7 @@ describeInBrowser('unusual values', () => {
   it('are explained if a link names them as an instance', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url, { path: '/services/mail?instance=10.0.0.1:9000' });
-    await page.getByText('Cannot show the instance 10.0.0.1:9000: ').waitFor({ timeout: 30_000 });
+    await page.getByText('Cannot show the instance 10.0.0.1:9000: ').waitFor();
   });
 
   it('lose their bidirectional controls in text, tooltips and the title', async () => {

@@ -70,7 +70,7 @@ const lives = [
   { name: 'hosted', id: 'hosted-1', address: '127.0.0.1', node: 'host-a' },
 ].map((life) => ({ kind: 'permanent', tag: 'a', version: '1.0.0', colour: 'app', ...life }) as Life);
 
-test('no response to a reader has a secret', { timeout: 120_000 }, async () => {
+test('no response to a reader has a secret', async () => {
   // The members store the output of a probe as it is, like an output that an earlier release has stored.
   const probe = async () => ({ status: 'critical', output }) as const;
   const site = await startSite({ rights: [{}], hasJwt: false, flags: {}, probe });

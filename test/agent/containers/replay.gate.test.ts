@@ -8,6 +8,7 @@ import { readConfiguration } from '../../../src/agent/config/read-configuration.
 import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from '../../../src/agent/containers/engine.ts';
 import { HostAgent } from '../../../src/agent/host-agent.ts';
 import { call } from '../../harness/rest.ts';
+import { expectWithin } from '../../harness/wait-for.ts';
 import { steps } from '../../process/containers/steps.ts';
 import { serveDns, startMember } from '../../server/api/dns/dns-member.ts';
 import { directoryWith } from '../config/directories.ts';
@@ -91,9 +92,8 @@ test.each(['docker', 'podman'])('with the recorded events of %s, DNS and why fol
   const registry = await follow(engine);
   for (const { title, why } of steps) {
     const answering = await engine.play(title);
-    // The agent's next regular list comes later than this timeout, so the events must do the work.
-    const options = { message: title, timeout: 7_000 };
-    await expect.poll(() => registry.inDns(['db', 'web']), options).toEqual(answering);
-    await expect.poll(() => registry.why('db'), options).toMatch(why);
+    // The agent's next regular list comes later than this limit, so the events must do the work.
+    await expectWithin(7_000, async () => expect(await registry.inDns(['db', 'web']), title).toEqual(answering));
+    await expectWithin(7_000, async () => expect(await registry.why('db'), title).toMatch(why));
   }
 });

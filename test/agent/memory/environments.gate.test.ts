@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostEnvironment, LookupEnvironment } from '../../../src/agent/host-environment.ts';
 import { call } from '../../harness/rest.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { queryOf, startMember } from '../../server/api/dns/dns-member.ts';
 import { useVirtualTime } from '../../virtual-time.ts';
 import { askDns, startForwarder } from '../forward/bench.ts';
@@ -165,7 +166,7 @@ test("the end of a preview's claim ends a blocking query, and changes the rememb
   const { headers, text } = await send(passing);
   expect(text).toBe('[]');
   const watching = send(`${passing}&index=${headers['x-consul-index']}`);
-  await vi.waitFor(() => expect(relay.requests.at(-1)?.url).toContain('index='));
+  await vi.waitFor(() => expect(relay.requests.at(-1)?.url).toContain('index='), patienceMs);
   await real.member.registry.expect({ name: 'web', count: 0, environment: preview });
   expect(digitsIn((await watching).text)).toBe('2');
   path.isCut = true;

@@ -110,13 +110,13 @@ test.runIf(process.platform === 'linux')(
     const next = () => probe(check, new AbortController().signal);
     const results: unknown[] = [];
     void next().then((result) => results.push(result?.status));
-    await expect.poll(() => existsSync(`${directory}/runs`), { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => existsSync(`${directory}/runs`)).toBe(true);
     await time.pass(3_000);
     await expect.poll(() => results).toEqual(['critical']);
-    await expect.poll(() => spy.mock.calls.length, { timeout: 10_000 }).toBeGreaterThan(1);
+    await expect.poll(() => spy.mock.calls.length).toBeGreaterThan(1);
     expect(await next()).toEqual({ status: 'critical', output: expect.stringContaining('cannot be killed') });
     recover();
-    await expect.poll(next, { timeout: 10_000 }).toMatchObject({ status: 'passing' });
+    await expect.poll(next).toMatchObject({ status: 'passing' });
     expect(readFileSync(`${directory}/runs`, 'utf8')).toBe('run\nrun\n');
   },
 );

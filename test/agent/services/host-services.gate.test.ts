@@ -79,7 +79,7 @@ describe('the members', () => {
     const host = await started({ checks: [inFile({ Name: 'up', HTTP, Interval: '1h' })] });
     await host.pass(5);
     const shown = async () => (await host.atMember(`health/node/${host.config.nodeName}`)).at(-1).Output || undefined;
-    expect(await waitFor(shown, { timeoutMs: 20_000, what: 'the result of the check' })).toBe('HTTP 503');
+    expect(await waitFor(shown, { what: 'the result of the check' })).toBe('HTTP 503');
     expect((await host.get('checks')).up.Output).toContain('no login');
   });
 

@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { isDefaultCheck, keysFromDefaults } from '../../../src/shared/replicated/nodes/service-defaults.ts';
 import { ScriptedEngine } from '../../harness/scripted-engine.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 import { type Secured, startSecured } from '../../server/security/secured.ts';
 import { type Entry, HostWithDefaults, tcp } from './hosts-with-defaults.ts';
 
@@ -181,7 +180,7 @@ describe('a default check', () => {
     await host.register('a', { Address: '127.0.0.1', Port: (server.address() as AddressInfo).port });
     await host.pass(1);
     const output = async () => (await host.get('checks'))['service_defaults:a'].Output;
-    await expect.poll(output, { timeout: patienceMs }).toContain('500');
+    await expect.poll(output).toContain('500');
     expect(await output()).not.toContain('private');
   });
 });

@@ -16,7 +16,7 @@ async function addVoter({ cluster: { processes }, random }: Scene) {
 
 async function remove({ cluster: { processes, all } }: Scene, member: InvitedMember): Promise<void> {
   const hasLeft = async () => {
-    const states = await Promise.all(all.map((each) => processes.status(each)));
+    const states = await Promise.all(all.map((each) => processes.status(each, false, 10_000)));
     return states.every(({ members }) => members.every(({ id }) => id !== member.id)) || undefined;
   };
   await memberCommand(processes, 'remove', member.id);

@@ -45,7 +45,7 @@ async function start() {
 
 test('healthy: a probe sends the token, and callers get a harmless query', async () => {
   const { probed, read } = await start();
-  expect(await waitFor(() => probed[0], { timeoutMs: 15_000, what: 'a probe' })).toBe(target);
+  expect(await waitFor(() => probed[0], { what: 'a probe' })).toBe(target);
   expect((await read()).interfaces.REST).toBe(interfaces.REST);
 });
 
@@ -82,7 +82,7 @@ test('healthy: a kept instance registers again with its secrets after an update'
   const kept = await client.keepRegistered({ ...entry, checks }, { intervalMs: 20 });
   await kept.update({ version: '2.0.0' });
   await member.registry.deregister(key);
-  await waitFor(() => kept.reregistrations || undefined, { timeoutMs: 15_000, what: 'the registration' });
+  await waitFor(() => kept.reregistrations || undefined, { what: 'the registration' });
   expect(await stored()).toEqual([interfaces.SQL, 'http://10.0.0.1/up?token=hush']);
   await kept.stop();
 });

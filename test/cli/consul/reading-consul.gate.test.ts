@@ -35,7 +35,7 @@ async function world(consul: ScriptedConsul) {
     onTestFinished(stop);
     return stop;
   };
-  return { registry, read, startSync, until: () => expect.poll(states, { timeout: 20_000 }) };
+  return { registry, read, startSync, until: () => expect.poll(states) };
 }
 
 describe('sync consul with a token that does not see everything', () => {

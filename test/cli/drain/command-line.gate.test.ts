@@ -133,7 +133,7 @@ it('runs the command for an instance that has been deregistered', async () => {
 });
 
 // Each of these tests waits five seconds for the clients.
-describe.concurrent('with a command', { timeout: 60_000 }, () => {
+describe.concurrent('with a command', () => {
   it('prints what the manual shows for a restart', async () => {
     await register('mail');
     await client.setMaintenance({ name: 'mail', id: 'mail-1', draining: true });

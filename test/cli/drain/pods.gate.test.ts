@@ -9,7 +9,6 @@ import type { SliceEndpoint } from '../../../src/sync/kubernetes/objects.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 import { call } from '../../harness/rest.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 import { pod, service, slice } from '../../sync/kubernetes/objects.ts';
 import { run } from '../command-line.ts';
 
@@ -39,7 +38,7 @@ async function start(...pods: readonly Pod[]) {
   const keepPods = async (count: number) => {
     const exported = { service: service('web', {}), slices: [slice('a', endpoints.slice(0, count))] };
     holder.set(exportedInstances('k8s', 'web', [exported]).instances);
-    await expect.poll(() => client.list({ services: ['web'] }), { timeout: patienceMs }).toHaveLength(count);
+    await expect.poll(() => client.list({ services: ['web'] })).toHaveLength(count);
   };
   await keepPods(pods.length);
   const ports = { refuses: async () => false, answers: async () => true };

@@ -16,7 +16,7 @@ it.each([
   ['a server that waits for a request', (socket: Socket) => socket.resume().on('end', () => socket.end()), false, true],
   ['a server that hangs', () => {}, false, false],
   ['a proxy without a server behind it', (socket: Socket) => socket.destroy(), true, false],
-])('recognises %s', { timeout: 30_000 }, async (_title, serve, refuses, answers) => {
+])('recognises %s', async (_title, serve, refuses, answers) => {
   const server = createServer({ allowHalfOpen: true }, (socket) => serve(socket.unref())).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');

@@ -7,6 +7,7 @@ import { findHeir } from '../../../src/cli/drain/succession.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 
 const name = 'shop';
 let registry: TestRegistry;
@@ -26,7 +27,7 @@ afterEach(async () => {
 
 async function nextMillisecond(): Promise<void> {
   const nowMs = Date.now();
-  await vi.waitUntil(() => Date.now() > nowMs, { interval: 1 });
+  await vi.waitUntil(() => Date.now() > nowMs, { interval: 1, timeout: patienceMs });
 }
 
 async function start(id: string, host: number, manifest_server?: string): Promise<void> {

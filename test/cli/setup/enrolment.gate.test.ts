@@ -83,7 +83,7 @@ test('a revoked and an expired invitation report how they have ended', async () 
   const [revoked, expired] = [await invite('*'), await invite('*', '--expires', '1s')];
   expect(await nodes('revoke', revoked.id)).toMatchObject({ code: 0 });
   await expect(revoked.use('late')).rejects.toThrow(/was revoked.*nodes invite/);
-  await expect.poll(async () => (await nodes('invitations')).out, { timeout: 10_000 }).not.toContain(expired.id);
+  await expect.poll(async () => (await nodes('invitations')).out).not.toContain(expired.id);
   await expect(expired.use('late')).rejects.toThrow(/expired at 20.*nodes invite/);
   expect((await nodes('revoke', '0'.repeat(12))).err).toContain('No invitation for hosts has this id');
 });

@@ -191,7 +191,7 @@ test('a drained instance gets its links, although another instance would answer 
   await add('other', (response) => response.end('pending'), { name: 'jobs' });
   await client.setMaintenance({ name: 'jobs', id: 'owner', draining: true });
   const readTwice = async () => [await textOf(call('http://jobs/')), await textOf(call('http://jobs/'))];
-  await expect.poll(readTwice, { timeout: patienceMs }).toEqual(['pending', 'pending']);
+  await expect.poll(readTwice).toEqual(['pending', 'pending']);
   expect(await textOf(call(`${REST}/page/2`))).toBe('owner');
   expect(await textOf(call(new URL(accepted.headers.get('location') ?? '', accepted.url)))).toBe('owner');
 });

@@ -2,10 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { sleep, systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { fetchByName } from '../../../src/client/index.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 import { billing, post, textOf } from './billing.ts';
-
-const patient = { timeout: patienceMs };
 
 const askEveryMs = 1_000;
 
@@ -29,15 +26,12 @@ async function holding(more: object = {}) {
   const heartbeats = setInterval(() => service.client.heartbeat({ name: 'billing', id: 'first' }).catch(() => {}), 200);
   onTestFinished(() => clearInterval(heartbeats));
   const untilHeld = async (count = 1) => {
-    await expect.poll(() => held.length, patient).toBe(count);
+    await expect.poll(() => held.length).toBe(count);
     clearInterval(heartbeats);
   };
   const untilUnhealthy = () =>
     expect
-      .poll(
-        async () => (await service.client.getInstances('billing')).find(({ id }) => id === 'first')?.status,
-        patient,
-      )
+      .poll(async () => (await service.client.getInstances('billing')).find(({ id }) => id === 'first')?.status)
       .toBe('unhealthy');
   /** Responds after the waiting attempts have had many chances to move on. */
   const finish = async () => {
@@ -76,7 +70,7 @@ test('a call waits while no other instance works, and leaves its expired instanc
   await client.deregister({ name: 'billing', id: 'second' });
   const answer = textOf(call('http://billing/'));
   await untilHeld();
-  await expect.poll(() => client.getInstances('billing').catch(() => []), patient).toEqual([]);
+  await expect.poll(() => client.getInstances('billing').catch(() => [])).toEqual([]);
   await add('third', (response) => response.end('third'));
   expect(await answer).toBe('third');
 });

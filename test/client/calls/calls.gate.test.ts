@@ -408,8 +408,8 @@ describe.each(protocols)('over %s', (protocol) => {
         message: 'The function authToken returned no token within 600 ms.',
       });
       // A read keeps half of its time for the request, which is not always enough on a busy machine.
-      await expect.poll(() => client.list({}), { timeout: 30_000 }).toMatchObject({ value: { total: 0 } });
-      await expect.poll(() => client.watch({}).next(), { timeout: 30_000 }).toMatchObject({ done: false });
+      await expect.poll(() => client.list({})).toMatchObject({ value: { total: 0 } });
+      await expect.poll(() => client.watch({}).next()).toMatchObject({ done: false });
 
       const reason = new Error('shutdown');
       const ended = new AbortController();

@@ -428,4 +428,4 @@ test('a gRPC client finds a member again whose name has another address, and req
   expect(await client.list({}, { timeoutMs: 20_000 })).toEqual([]);
   expect(texts).not.toHaveBeenCalled();
   vi.restoreAllMocks();
-}, 30_000);
+});

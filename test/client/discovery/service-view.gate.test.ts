@@ -4,7 +4,7 @@ import { type FollowOptions, RegistryError, type ServiceView } from '../../../sr
 import type { WatchQuery } from '../../../src/shared/model/service.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak, type TestMember } from '../members.ts';
 import {
@@ -24,8 +24,7 @@ import {
 const [one, two] = [record('web', 'one', 1), record('web', 'two', 2)];
 const noLeader = new RegistryError('service_unavailable', 'There is no leader.');
 
-const until = (what: string, holds: () => boolean) =>
-  waitFor(() => (holds() ? true : undefined), { timeoutMs: patienceMs, what, everyMs: 5 });
+const until = (what: string, holds: () => boolean) => waitFor(() => (holds() ? true : undefined), { what, everyMs: 5 });
 const ids = (view: ServiceView, name = 'web') => view.get(name).map(({ id }) => id);
 /** A new watch gets the state, one that resumes hears how far it has come. */
 const stateOf =
@@ -95,7 +94,7 @@ describe.each(protocols)('over %s', (protocol) => {
         if (count > 8_000) await new Promise((resolve) => setTimeout(resolve, 1));
       }
       expect([there.calls().length, registry.watches.length]).toEqual([before, 1]);
-    }, 120_000);
+    });
 
     test('leaves a list that it handed out as it was', async () => {
       const { registry, view } = await follow(stateOf(1, one));

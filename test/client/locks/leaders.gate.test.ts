@@ -12,7 +12,7 @@ useVirtualTime();
 let registry: TestRegistry;
 let count = 0;
 const newName = () => `service-${++count}`;
-const patiently = { timeout: 20_000, interval: 10 };
+const patiently = { interval: 10 };
 
 /** No heartbeat is due during a test, so a candidate can learn of a change only through its watch. */
 const ttl = { heartbeat_interval: 200, unhealthy_after: 600, remove_after: 900 };

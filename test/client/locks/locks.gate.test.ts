@@ -13,7 +13,7 @@ useVirtualTime();
 let registry: TestRegistry;
 let count = 0;
 const newName = () => `lock-${++count}`;
-const patiently = { timeout: 20_000, interval: 10 };
+const patiently = { interval: 10 };
 
 beforeAll(async () => {
   registry = await startTestRegistry();

@@ -14,8 +14,7 @@ const target = { name: 'billing', id: 'billing-1' };
 const soon = { intervalMs: 20 };
 const noLeader = new RegistryError('service_unavailable', 'There is no leader.');
 
-const until = (what: string, holds: () => boolean) =>
-  waitFor(() => (holds() ? true : undefined), { timeoutMs: 15_000, what, everyMs: 5 });
+const until = (what: string, holds: () => boolean) => waitFor(() => (holds() ? true : undefined), { what, everyMs: 5 });
 const beats = (kept: KeptRegistration, more: number) => {
   const goal = kept.heartbeats + more;
   return until(`${more} more heartbeats`, () => kept.heartbeats >= goal);

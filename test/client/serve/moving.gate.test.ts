@@ -144,6 +144,6 @@ test('serve follows the address of its host agent', async () => {
   await using behindAgent = new ManifestClient(`http://127.0.0.1:${(agent.address() as AddressInfo).port}`);
   const service = await behindAgent.serve({ name: 'shop', version: '1.0.0', server: createServer().listen(0) });
   Addr = next;
-  await expect.poll(async () => (await listed()).interfaces.REST, { timeout: 20_000 }).toContain(next);
+  await expect.poll(async () => (await listed()).interfaces.REST).toContain(next);
   await service.stop();
 });

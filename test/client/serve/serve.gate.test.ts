@@ -40,7 +40,7 @@ test('a service is deregistered when its port closes, and finishes its open requ
   const listeners = process.listenerCount('SIGTERM');
   const { client, server, service, answer, response } = await serviceWithOpenRequest();
   const stopped = service.stop();
-  await expect.poll(() => server.listening, { timeout: 20_000 }).toBe(false);
+  await expect.poll(() => server.listening).toBe(false);
   expect(await client.getInstances('billing')).toEqual([]);
   response.end('invoice');
   expect(await answer).toBe('invoice');

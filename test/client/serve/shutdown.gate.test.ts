@@ -64,7 +64,7 @@ test('close runs after the stream of a POST, and can end a WebSocket; the GET st
   const response: ServerResponse = (await once(server, 'request'))[1];
   const sweeps = vi.spyOn(server, 'closeIdleConnections');
   const stopped = service.stop();
-  await expect.poll(() => sweeps.mock.calls.length, { timeout: 20_000 }).toBeGreaterThan(3);
+  await expect.poll(() => sweeps.mock.calls.length).toBeGreaterThan(3);
   expect(close).not.toHaveBeenCalled();
   response.end('data: 2\n\n');
   await stopped;
@@ -139,7 +139,7 @@ test.each([
   skipGrace();
   const [[, response], answer] = await Promise.all([once(server, 'request'), fetch(urlOf(server), { headers })]);
   const [events, stopped] = [answer.text().catch(() => 'cut off'), service.stop()];
-  await expect.poll(() => server.listening, { timeout: 20_000 }).toBe(false);
+  await expect.poll(() => server.listening).toBe(false);
   skipTime(2.5 * endlessMs);
   await expect(feed).rejects.toThrow('terminated');
   expect(close).toHaveBeenCalled();
@@ -179,7 +179,7 @@ test('the only subscriber of a quiet feed is cut off if an earlier one has outla
   await (await subscribe('job')).leave();
   const [feed, job] = [await subscribe('feed'), await subscribe('job')];
   const [result, stopped] = [job.answer.text(), service.stop()];
-  await expect.poll(() => server.listening, { timeout: 20_000 }).toBe(false);
+  await expect.poll(() => server.listening).toBe(false);
   skipTime(2.5 * endlessMs);
   await expect(feed.answer.text()).rejects.toThrow('terminated');
   job.response.end('data: done\n\n');

@@ -87,7 +87,7 @@ async function verified(acknowledged: Acknowledged): Promise<Acknowledged> {
   });
 }
 
-describe('sync before acknowledgement: a member that is killed again and again', { timeout: 120_000 }, () => {
+describe('sync before acknowledgement: a member that is killed again and again', () => {
   test('while it opens its data, writes, replaces entries and takes snapshots, opens again with all that was acknowledged', async () => {
     let acknowledged = nothing;
     for (let round = 0; round < 12; round++) {

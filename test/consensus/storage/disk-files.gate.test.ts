@@ -153,7 +153,7 @@ test('writes fail after the directory was deleted, although the system still acc
   const file = await files.create('log/one', 4096);
   rmSync(join(root, 'data'), { recursive: true });
   await expect
-    .poll(() => file.write(Buffer.from('lost'), 0).then(String, String), { timeout: 10_000 })
+    .poll(() => file.write(Buffer.from('lost'), 0).then(String, String))
     .toContain('it was deleted or moved while this process was running');
   await file.close();
 });

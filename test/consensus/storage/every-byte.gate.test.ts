@@ -67,9 +67,7 @@ beforeAll(async () => {
   sound = (await opened(new MemoryFiles(contents))) ?? '';
 });
 
-describe('disk faults: damage anywhere in a data directory is found, or it changes nothing', {
-  timeout: 120_000,
-}, () => {
+describe('disk faults: damage anywhere in a data directory is found, or it changes nothing', () => {
   test('the directory has all kinds of files', () => {
     expect([...contents.keys()].sort()).toStrictEqual([
       'log/00000003.log',

@@ -54,7 +54,7 @@ async function runCrashes(seed: number): Promise<void> {
   }
 }
 
-describe('a log that is changed at random', { timeout: 120_000 }, () => {
+describe('a log that is changed at random', () => {
   test.each(Array.from({ length: isLongRun ? 10 : 3 }, (_, i) => i * 10))(
     'is the same after each restart: on a simulated disk, 10 seeds from %d on',
     async (first) => {

@@ -286,10 +286,10 @@ test('members that have not received the backup do not begin without it', async 
   };
   await cluster.start();
   const leads = () => cluster.member('a').status().role === 'leader';
-  await waitFor(() => leads() || undefined, { timeoutMs: 10_000, what: 'a to lead' });
+  await waitFor(() => leads() || undefined, { what: 'a to lead' });
   await cluster.stop('a');
   elections = 0;
-  await waitFor(() => elections > 20 || cluster.leading, { timeoutMs: 20_000, what: 'elections' });
+  await waitFor(() => elections > 20 || cluster.leading, { what: 'elections' });
   expect(cluster.leading).toBeUndefined();
 
   cluster.network.deliveryRule = () => [0];
@@ -306,7 +306,7 @@ test('the old cluster continues for good when a majority of its members returns 
   const { disks } = cluster;
   const adviceOf = async (id: string, advice: RegExp) => {
     const text = async () => problemTextOf(await cluster.member(id).cluster.status()) ?? '';
-    await waitFor(async () => advice.test(await text()) || undefined, { timeoutMs: 10_000, what: `${id}: ${advice}` });
+    await waitFor(async () => advice.test(await text()) || undefined, { what: `${id}: ${advice}` });
   };
 
   // A majority seems to be lost, so one member begins a new cluster with the backup.
@@ -347,7 +347,7 @@ test('the old cluster continues for good when a majority of its members returns 
 
   // After a power failure, the old data must not be served because its member is the first to start.
   const isStored = () => cluster.disks.get('a')?.copy().get('member.json')?.includes('displacedBy') || undefined;
-  await waitFor(isStored, { timeoutMs: 10_000, what: 'a to store that the old cluster continues' });
+  await waitFor(isStored, { what: 'a to store that the old cluster continues' });
   await cluster.stop();
   await cluster.startWith(['a'], 'a');
   await expect(cluster.member('a').registry.list({}, { timeoutMs: 100 })).rejects.toThrow(/Start b and c\./);

@@ -46,9 +46,7 @@ async function start() {
     update: (interfaces: object, options: ServedOptions = operator) => registry.update({ ...key, interfaces }, options),
     targets: async () => (await instance())?.checks?.map(({ target }) => target),
     untilOutputs: (...outputs: string[]) =>
-      expect
-        .poll(async () => (await instance())?.checks?.map(({ output }) => output), { timeout: 15_000 })
-        .toEqual(outputs),
+      expect.poll(async () => (await instance())?.checks?.map(({ output }) => output)).toEqual(outputs),
     instance,
   };
 }
@@ -158,7 +156,7 @@ test('a kept instance registers again with the targets that it had', async () =>
   );
   await kept.update({ interfaces: { REST: 'http://10.0.0.2:81', MCP: null } });
   await member.registry.deregister(key);
-  await waitFor(() => kept.reregistrations || undefined, { timeoutMs: 15_000, what: 'the registration' });
+  await waitFor(() => kept.reregistrations || undefined, { what: 'the registration' });
   await kept.update({ interfaces: { REST: 'http://10.0.0.4:81' } });
   expect(await targets()).toEqual(['http://10.0.0.4:81/up', 'http://10.0.0.1:83/mcp?v=2', '']);
   await kept.stop();

@@ -9,6 +9,7 @@ import { emptyState } from '../../../src/projections/roster/projected-state.ts';
 import { encodeCapture } from '../../../src/state/registry/snapshot.ts';
 import { from, testConfig } from '../../consensus/raft/harness/fixtures.ts';
 import { captureOf, MachineDriver } from '../../harness/machine-driver.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { testContext } from '../test-context.ts';
 
 const never = (): Promise<never> => new Promise(() => {});
@@ -55,11 +56,11 @@ test('a received snapshot that the core has no use for does not stand in the way
   keeper.incoming.receiveChunk('b', chunkOf(20, 4));
   // This member is in term 5 before the chunk is stored, so the snapshot is of no use.
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
-  await vi.waitFor(() => expect(acks(20)).toHaveLength(1), { timeout: 10_000 });
+  await vi.waitFor(() => expect(acks(20)).toHaveLength(1), { timeout: patienceMs });
   expect(raft.status().commitIndex).toBe(0);
   keeper.incoming.receiveChunk('c', chunkOf(30, 5));
-  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
-  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: patienceMs });
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: patienceMs });
   expect(failures).toEqual([]);
   await keeper.close();
 });
@@ -70,7 +71,7 @@ test('a late chunk from an old leader does not interrupt the transfer in progres
   keeper.incoming.receiveChunk('c', chunkOf(30, 5, 0, 2));
   keeper.incoming.receiveChunk('b', chunkOf(20, 4));
   keeper.incoming.receiveChunk('c', chunkOf(30, 5, 1, 2));
-  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: patienceMs });
   expect(acks(20)).toMatchObject([{ rejected: true }]);
   expect(acks(30)).toMatchObject([{ nextChunkIndex: 1 }, { nextChunkIndex: 2 }]);
   expect(failures).toEqual([]);
@@ -81,9 +82,9 @@ test('keeps only a few chunks in memory while they wait for the disk', async () 
   const { keeper, raft, acks } = await emptyMember();
   raft.step(from.heartbeat({ from: 'c', term: 5 }));
   for (let i = 0; i < 100; i++) keeper.incoming.receiveChunk('c', chunkOf(30, 5, 0, 2));
-  await vi.waitFor(() => expect(acks(30).length).toBeGreaterThanOrEqual(16), { timeout: 10_000 });
+  await vi.waitFor(() => expect(acks(30).length).toBeGreaterThanOrEqual(16), { timeout: patienceMs });
   keeper.incoming.receiveChunk('c', chunkOf(30, 5, 1, 2));
-  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: patienceMs });
   expect(acks(30)).toHaveLength(17);
   await keeper.close();
 });
@@ -99,7 +100,7 @@ test.each([
   keeper.incoming.receiveChunk(sender, { ...chunkOf(20, term, 0, 2), data: garbage, chunkChecksum: checksum(garbage) });
   keeper.incoming.receiveChunk(sender, chunkOf(21, term, 0, 2));
   keeper.incoming.receiveChunk('c', chunkOf(30, 5));
-  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
+  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: patienceMs });
   expect(failures).toEqual([]);
   expect([...acks(20), ...acks(21)]).toMatchObject([{ rejected: true }, { rejected: true }]);
   expect(raft.status().commitIndex).toBe(30);
@@ -155,6 +156,6 @@ test.each([
   );
   for (let count = 0; count < 10_000; count++) addCost(keeper);
   keeper.takeIfDue();
-  await vi.waitFor(() => expect(inTurns.length).toBeGreaterThan(2), { timeout: 10_000 });
+  await vi.waitFor(() => expect(inTurns.length).toBeGreaterThan(2), { timeout: patienceMs });
   expect(Math.max(...inTurns)).toBe(expected);
 });

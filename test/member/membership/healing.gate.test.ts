@@ -194,7 +194,7 @@ describe('a new data directory with the name of a member', () => {
     };
     const handler = { receive, connected() {}, unreachable() {}, exited() {}, refused() {} };
     await successor.start({ clusterId: 'test', nodeId: 'b', incarnation: 'new' }, handler);
-    await expect.poll(() => requests.length, { timeout: 10_000 }).toBeGreaterThan(2);
+    await expect.poll(() => requests.length).toBeGreaterThan(2);
     expect(requests).not.toContain('vote-request');
     // The lost directory would take this as proof that it has lost entries.
     expect(acknowledged).not.toContain(99);
@@ -202,7 +202,7 @@ describe('a new data directory with the name of a member', () => {
     // It may lead, because a learns of the change only from a leader.
     const append = { prevLogIndex: 0, prevLogTerm: 0, commitIndex: 0, entries: [] };
     successor.send('a', { type: 'append-request', from: 'b', to: 'a', term: term + 5, ...append });
-    await expect.poll(() => cluster.member('a').status().term, { timeout: 10_000 }).toBe(term + 5);
+    await expect.poll(() => cluster.member('a').status().term).toBe(term + 5);
   });
 
   test('is ready only when it votes, so that the next member can lose its data then', async () => {
@@ -211,9 +211,9 @@ describe('a new data directory with the name of a member', () => {
     await cluster.start();
     const member = cluster.member('c');
     const whenReady = async () => ((await member.cluster.health()).status === 'healthy' ? member.status() : undefined);
-    const ready = await waitFor(whenReady, { timeoutMs: 20_000, what: 'readiness', everyMs: 1 });
+    const ready = await waitFor(whenReady, { what: 'readiness', everyMs: 1 });
     expect(ready.membership).toMatchObject({ voters: ids, votersOutgoing: [] });
-  }, 30_000);
+  });
 
   test('does not take the place of data that another release wrote', async () => {
     const { cluster, files, record } = await stopped();

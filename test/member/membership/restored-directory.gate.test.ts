@@ -44,6 +44,6 @@ test('a member with a new data directory shows which members take part in the cl
       const { members } = await cluster.member(replaced).cluster.status();
       return members.every(({ role }, position) => role === expected[position]) || undefined;
     },
-    { timeoutMs: 10_000, what: 'the roles of all members' },
+    { what: 'the roles of all members' },
   );
 });

@@ -233,7 +233,7 @@ test('a snapshot that ends a claim without a new revision wakes a subscriber of 
   onTestFinished(() => restored.mockRestore());
   for (let entries = 0; entries < 30; entries++) await registry.expect({ name: 'web', count: 0 });
   cluster.network.heal();
-  await expect.poll(() => seen, { timeout: 20_000 }).toEqual([['production', 'staging'], undefined]);
+  await expect.poll(() => seen).toEqual([['production', 'staging'], undefined]);
   await expect.poll(() => changed).toHaveBeenCalledWith('web');
   expect(restored).toHaveBeenCalled();
   expect((await behind.list({})).revision).toBe(revision);

@@ -13,6 +13,7 @@ import { parseRegistration } from '../../../src/shared/model/validation/instance
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../../src/shared/replicated/queries/catalog-queries.ts';
 import { encodeCommand } from '../../../src/state/registry/commands.ts';
+import { expectWithin } from '../../harness/wait-for.ts';
 import { FakeRegistry } from '../../server/api/fake-registry.ts';
 import { startGrpc, startInFront, startInside } from '../../server/api/servers.ts';
 import { testContext } from '../test-context.ts';
@@ -113,7 +114,7 @@ test.each([
   });
   const view = await client.follow({}).ready();
   restart();
-  await expect.poll(() => view.lastError ?? view.revision, { timeout: 4_000 }).toBe(state.position.revision);
+  await expectWithin(4_000, () => expect(view.lastError ?? view.revision).toBe(state.position.revision));
   const expected = await read({ initial: true, grouped: false });
   expect(view.all()).toEqual(expected.flatMap((event) => ('record' in event ? event.record : [])));
   expect(sent).toContain('statuses');

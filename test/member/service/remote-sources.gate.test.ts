@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { maxCopiesPerEntry } from '../../../src/state/registry/sources/source-table.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { changing, putOf } from '../../state/registry/sources/source-commands.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
@@ -61,7 +62,7 @@ test('a write to a copy gets a conflict that names the region', async () => {
 test('copies that expire do not count as expired leases in the metrics', async () => {
   const { member, record } = await started(1);
   await member.sources.open({ ...opening, takeover_after: 1, unknown_after: 1, remove_after: 2 });
-  await vi.waitFor(async () => expect(await record()).toBeUndefined(), { timeout: 10_000 });
+  await vi.waitFor(async () => expect(await record()).toBeUndefined(), { timeout: patienceMs });
   expect(cluster.removed.get('a')).toBe(0);
 });
 
@@ -79,7 +80,7 @@ test('a large region gets a new distance and becomes unknown, and one request de
   await change({ close: true });
   const moved = await member.sources.open({ ...opening, distance: 5, takeover_after: 1, unknown_after: 1 });
   expect(moved).toMatchObject({ lease_id: expect.any(Number), source: { distance: 5 } });
-  await vi.waitFor(async () => expect(await total({ status: 'up' })).toBe(0), { timeout: 10_000 });
+  await vi.waitFor(async () => expect(await total({ status: 'up' })).toBe(0), { timeout: patienceMs });
   const deleted = await member.sources.delete({ name: 'us' }, { idempotencyKey: 'once' });
   expect(deleted).toEqual({ removed: maxCopiesPerEntry + 1 });
 });

@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 
@@ -121,7 +121,7 @@ describe.skipIf(!['dig', 'haproxy', 'nginx', 'dnsmasq'].every(toolPath))(
       const [backend = 0, haproxy = 0, nginx = 0, dnsmasq = 0, ...others] = await freePorts(7);
       [ports, dnsPorts] = [{ backend, haproxy, nginx, dnsmasq }, others];
       for (const { host, server } of backends) await once(server.listen(backend, host), 'listening');
-      cluster = await Cluster.start({ manual: true, env: patientRequests });
+      cluster = await Cluster.start({ manual: true });
       for (const [i, port] of dnsPorts.entries()) cluster.startMember(i, { MANIFEST_DNS_PORT: String(port) });
       await cluster.ready();
       startPrograms();

@@ -50,7 +50,7 @@ async function look(url: string): Promise<string | null> {
 
 async function see(url: string, status: string): Promise<void> {
   const what = `the service to be ${status}`;
-  await waitFor(async () => (await look(url)) === status || undefined, { timeoutMs: 20_000, what });
+  await waitFor(async () => (await look(url)) === status || undefined, { what });
 }
 
 /** Ends by itself when its parent is gone, so that the test leaves nothing behind. */
@@ -70,7 +70,7 @@ test('a service that is killed with its wrapper turns unhealthy and is removed o
       expect(status).toBe('up');
       return Date.parse(last_heartbeat) - registeredAt > 4_000 || undefined;
     },
-    { timeoutMs: 20_000, what: 'heartbeats past the first lease' },
+    { what: 'heartbeats past the first lease' },
   );
 
   first.wrapper.kill('SIGKILL');

@@ -110,7 +110,7 @@ test('an agent in a preview is notified of changes in that preview', async () =>
     await register('late', preview, { description: `Change ${++count}` });
     return updates.filter((each) => each.uri === uri).length;
   };
-  await expect.poll(change, { interval: 200, timeout: 10_000 }).toBeGreaterThan(1);
+  await expect.poll(change, { interval: 200 }).toBeGreaterThan(1);
 });
 
 test('the command does not start with a misspelled environment', async () => {

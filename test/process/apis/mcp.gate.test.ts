@@ -5,7 +5,7 @@ import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { connectAgent } from '../../server/api/mcp/agent.ts';
 
@@ -15,7 +15,7 @@ let cluster: Cluster;
 let registry: ManifestClient;
 
 beforeAll(async () => {
-  const env = { ...patientRequests, MANIFEST_AUTH_TOKEN: authToken, MANIFEST_ANONYMOUS: 'none' };
+  const env = { MANIFEST_AUTH_TOKEN: authToken, MANIFEST_ANONYMOUS: 'none' };
   cluster = await Cluster.start({ env, authToken });
   registry = new ManifestClient(cluster.urls, { authToken, timeoutMs: 60_000 });
 });

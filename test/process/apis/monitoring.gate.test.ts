@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { type Cluster, startCluster } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 
 const directory = join(projectDirectory, 'docs/monitoring');
-const isInstalled = spawnSync('promtool', ['--version'], { timeout: 30_000 }).status === 0;
+const isInstalled = spawnSync('promtool', ['--version'], { timeout: processPatienceMs }).status === 0;
 
 let cluster: Cluster | undefined;
 afterEach(() => cluster?.stop());

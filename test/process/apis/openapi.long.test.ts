@@ -18,6 +18,7 @@ afterEach(async () => {
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 test('real members respond as their description specifies: on success, on errors, and without a majority', async () => {
   cluster = await startCluster({
+    hasDefaultTimers: true,
     nodes: 3,
     env: {
       MANIFEST_VALIDATE_DEPENDENCIES: 'true',

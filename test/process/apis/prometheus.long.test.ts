@@ -147,7 +147,7 @@ test('Prometheus watches exactly the instances that are listed, alerts when a se
     return skip('prometheus is missing: apt-get install prometheus');
   }
   // Prometheus waits no longer for an answer than until it asks again.
-  cluster = await startCluster({ nodes: 2, env: { MANIFEST_LEADER_WAIT_MS: '300' } });
+  cluster = await startCluster({ hasDefaultTimers: true, nodes: 2, env: { MANIFEST_LEADER_WAIT_MS: '300' } });
   const url = cluster.url(0);
   // Nobody sends heartbeats for them.
   const ttl = { unhealthy_after: 3_600, remove_after: 7_200 };

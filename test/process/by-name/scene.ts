@@ -74,7 +74,7 @@ export class Scene {
       const lists = libraries.map((library) => made.filter(({ id }) => id.startsWith(library)));
       return lists.every(({ length }) => length >= count) ? lists : undefined;
     };
-    return waitFor(look, { timeoutMs: 60_000, what: `${count} calls of each library` });
+    return waitFor(look, { what: `${count} calls of each library` });
   }
 
   async untilUsed(instance: string): Promise<void> {

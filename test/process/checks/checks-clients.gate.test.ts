@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { type CheckBody, type InstanceRecord, ManifestClient } from '../../../src/client/index.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 
 const host = '127.0.0.1';
 
@@ -23,7 +23,7 @@ beforeAll(async () => {
   const [port = 0, targetPort] = await freePorts(2);
   await new Promise<void>((listening) => target.listen(targetPort, host, listening));
   url = `http://${host}:${targetPort}`;
-  const cluster = await Cluster.start({ nodes: 1, env: { ...patientRequests, MANIFEST_TRUSTED_PROXIES: host } });
+  const cluster = await Cluster.start({ nodes: 1, env: { MANIFEST_TRUSTED_PROXIES: host } });
   stops.push(() => cluster.stop());
   const options = { endpoints: cluster.grpcAddresses, host, port, allowedHosts: [] };
   const gateway = await serveGateway(options, pino({ level: 'silent' }));

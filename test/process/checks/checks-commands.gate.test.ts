@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type CommandSurroundings, run } from '../../cli/command-line.ts';
 import { recordOf, ScriptedMember } from '../../cli/scripted-member.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 
 let status = 200;
 const target = createServer((_, response) => response.writeHead(status).end());
@@ -14,7 +14,7 @@ beforeAll(async () => {
   const [port] = await freePorts(1);
   await new Promise<void>((listening) => target.listen(port, '127.0.0.1', listening));
   url = `http://127.0.0.1:${port}`;
-  cluster = await Cluster.start({ env: patientRequests });
+  cluster = await Cluster.start();
 });
 
 afterAll(async () => {

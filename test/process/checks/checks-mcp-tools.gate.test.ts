@@ -4,7 +4,7 @@ import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
 import { run } from '../../cli/command-line.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 
 let tools = [{ name: 'forecast', description: 'Predicts rain' }];
 let lists = 0;
@@ -29,7 +29,7 @@ beforeAll(async () => {
   const [port] = await freePorts(1);
   await new Promise<void>((listening) => target.listen(port, '127.0.0.1', listening));
   url = `http://127.0.0.1:${port}`;
-  cluster = await Cluster.start({ env: patientRequests });
+  cluster = await Cluster.start();
 });
 
 afterAll(async () => {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';
 
@@ -21,7 +21,7 @@ beforeAll(async () => {
   const [port] = await freePorts(1);
   await once(target.listen(port, '127.0.0.1'), 'listening');
   url = `http://127.0.0.1:${port}`;
-  cluster = await Cluster.start({ env: patientRequests });
+  cluster = await Cluster.start();
 });
 
 afterAll(async () => {

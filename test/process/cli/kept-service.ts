@@ -1,8 +1,5 @@
 import { call, registration } from '../../harness/rest.ts';
 
-/** Nobody sends heartbeats here. */
-export const longLeases = { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
-
 /** Registers 20 instances of the service `kept` again and again, ten at a time. */
 export async function registerKept(urls: readonly string[], from: number, to: number): Promise<void> {
   const register = (i: number) =>

@@ -65,7 +65,7 @@ test('without a reader, a command finishes its work and keeps its exit code, and
   const member = await ScriptedMember.start(() => ({ body: statusOf(null) }));
   onTestFinished(() => member.stop());
   expect(await withoutReader(['status', '--url', member.url])).toBe(4);
-}, 60_000);
+});
 
 test('a new token that nobody reads is an error', async () => {
   const member = await ScriptedMember.start(() => ({ status: 201, body: { name: 'ci', token: 'secret', write: [] } }));
@@ -73,24 +73,20 @@ test('a new token that nobody reads is an error', async () => {
   const args = ['token', 'create', 'ci', '--read', '--token', 'admin', '--url', member.url];
   expect(await run([...args, '--json'])).toMatchObject({ code: 0, out: expect.stringContaining('"token": "secret"') });
   expect(await withoutReader(args)).toBe(1);
-}, 60_000);
+});
 
 // Only GNU's tail can tell.
-test.skipIf(process.platform !== 'linux')(
-  'a watch ends with its reader, without another change',
-  async () => {
-    const member = await ScriptedMember.start(() => stream(eventOf('registered', 7, recordOf('billing', 'b-1'))));
-    onTestFinished(() => member.stop());
-    const watch = `'${process.execPath}' '${program}' watch --url ${member.url}`;
-    const shell = spawn('sh', ['-c', `{ ${watch}; echo "exit code $?" >&2; } | head -1`], { detached: true });
-    onTestFinished(() => {
-      if (shell.exitCode === null) process.kill(-(shell.pid ?? 0), 'SIGKILL');
-    });
-    const [[line], [code]] = await Promise.all([once(shell.stdout, 'data'), once(shell.stderr, 'data')]);
-    expect(`${line}${code}`).toBe('7 registered billing/b-1 up 1.0.0 -\nexit code 0\n');
-  },
-  20_000,
-);
+test.skipIf(process.platform !== 'linux')('a watch ends with its reader, without another change', async () => {
+  const member = await ScriptedMember.start(() => stream(eventOf('registered', 7, recordOf('billing', 'b-1'))));
+  onTestFinished(() => member.stop());
+  const watch = `'${process.execPath}' '${program}' watch --url ${member.url}`;
+  const shell = spawn('sh', ['-c', `{ ${watch}; echo "exit code $?" >&2; } | head -1`], { detached: true });
+  onTestFinished(() => {
+    if (shell.exitCode === null) process.kill(-(shell.pid ?? 0), 'SIGKILL');
+  });
+  const [[line], [code]] = await Promise.all([once(shell.stdout, 'data'), once(shell.stderr, 'data')]);
+  expect(`${line}${code}`).toBe('7 registered billing/b-1 up 1.0.0 -\nexit code 0\n');
+});
 
 test('warnings of the registry about a registration go to standard error', async () => {
   const warnings = [{ field: 'interfaces.Rest', message: 'Rename "Rest".' }];

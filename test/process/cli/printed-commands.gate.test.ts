@@ -10,7 +10,7 @@ import { fastProgram, freePorts } from '../../harness/cluster.ts';
 import { v8Flags } from '../../harness/v8-flags.ts';
 import { isLongRun } from '../../long-run.ts';
 
-const patiently = { timeout: 60_000, interval: 100 };
+const patiently = { interval: 100 };
 const token = 'a-token-that-only-tests-know';
 
 let root = '';
@@ -214,7 +214,7 @@ test('prints only sentences on a terminal while it joins, and how to recover whe
   await serve(printed(steps, 'chora-manifest serve'));
   expect((await fetch(`http://127.0.0.1:${port}/v1/services/billing/one`)).status).toBe(200);
   expect((await doctorAt(port)).code).toBe(0);
-}, 120_000);
+});
 
 test('recover keeps the options of a member that had only flags, and does not open its writes', async () => {
   writeFileSync(join(folder, 'token'), token);
@@ -228,4 +228,4 @@ test('recover keeps the options of a member that had only flags, and does not op
   await serve(printed(await succeed(`${recover} --auth-token-file token`), 'chora-manifest serve'));
   expect(await register(port, 'two', 'a-wrong-token-of-a-stranger')).toBe(401);
   expect(await register(port, 'two')).toBe(201);
-}, 120_000);
+});

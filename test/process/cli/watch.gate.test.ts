@@ -5,7 +5,7 @@ import { ManifestClient } from '../../../src/client/grpc/index.ts';
 import { Cluster } from '../../harness/cluster.ts';
 import { openEvents } from '../../harness/event-source.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { longLeases, registerKept } from './kept-service.ts';
+import { registerKept } from './kept-service.ts';
 
 let cluster: Cluster | undefined;
 const ends: AbortController[] = [];
@@ -77,7 +77,7 @@ async function waitForChange(urls: readonly string[]): Promise<void> {
 }
 
 test('long polls and watches return each change, even after a restart of all members', async () => {
-  cluster = await Cluster.start({ env: longLeases });
+  cluster = await Cluster.start();
   const { urls, grpcAddresses } = cluster;
   await waitForChange(urls);
   const register = (id: string, version = '1.0.0') =>
@@ -126,7 +126,7 @@ async function changesAt(url: string): Promise<{ revision: number }[]> {
 }
 
 test('a member that catches up from a snapshot copies the history, and a watch resumes from it', async () => {
-  const env = { ...longLeases, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
+  const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
   cluster = await Cluster.start({ env });
   const [present = '', , away = ''] = cluster.urls;
   const register = (from: number, to: number) => registerKept([present], from, to);
@@ -139,7 +139,7 @@ test('a member that catches up from a snapshot copies the history, and a watch r
 
   const expected = await changesAt(present);
   expect(expected).toHaveLength(331);
-  await expect.poll(() => changesAt(away), { timeout: 60_000 }).toEqual(expected);
+  await expect.poll(() => changesAt(away)).toEqual(expected);
   expect(readFileSync(cluster.members[2]?.logFile ?? '', 'utf8')).toContain('begins anew');
   const [from = 0, until = 0] = [expected.at(-1)?.revision, expected[0]?.revision];
   expect(await hearOverSse(away, `&service=kept&from=${from}`, until)).toHaveLength(330);

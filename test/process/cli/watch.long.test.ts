@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { Cluster } from '../../harness/cluster.ts';
 import { openEvents, type SentEvent } from '../../harness/event-source.ts';
 import { call } from '../../harness/rest.ts';
-import { longLeases, registerKept } from './kept-service.ts';
+import { registerKept } from './kept-service.ts';
 
 let cluster: Cluster | undefined;
 const ends: AbortController[] = [];
@@ -14,7 +14,7 @@ afterEach(async () => {
 
 test('after a restart of all members and a snapshot, a watch resumes from the changes on disk', async () => {
   // All entries are kept, so that no member needs a snapshot of the leader: it would have to copy the history first.
-  cluster = await Cluster.start({ env: { ...longLeases, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200' } });
+  cluster = await Cluster.start({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200' } });
   const { urls } = cluster;
   await registerKept(urls, 0, 300);
   const before = Number((await call(urls[0] ?? '', 'GET', '/v1/services')).headers['x-manifest-index']);

@@ -30,7 +30,7 @@ async function overload(url: string): Promise<void> {
 /** Each run has its own member: the overload ends after 30 s, when the member closes connections that do not read. */
 async function runUnderOverload(name: ClientName, task: Task) {
   // The only member, so that the clients find no other one.
-  const alone = await Cluster.start({ nodes: 1 });
+  const alone = await Cluster.start({ hasDefaultTimers: true, nodes: 1 });
   onTestFinished(() => alone.stop());
   await overload(alone.url(0));
   const startMs = performance.now();

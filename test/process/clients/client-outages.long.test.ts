@@ -11,7 +11,7 @@ const path = '/v1/services/web/web-1';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ hasDefaultTimers: true });
 });
 afterAll(() => cluster.stop());
 

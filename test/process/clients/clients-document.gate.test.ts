@@ -88,7 +88,7 @@ test('service.ts uses its dependency, registers, and deregisters at SIGTERM', as
   const service = spawn(process.execPath, ['service.mjs'], { cwd: directory, env, stdio: 'inherit' });
   const ended = once(service, 'exit');
   try {
-    const billing = await waitFor(() => client.getService('billing'), { timeoutMs: 60_000, what: 'the service' });
+    const billing = await waitFor(() => client.getService('billing'), { what: 'the service' });
     expect(await (await fetch(`${billing.interfaces.REST}/work`)).text()).toBe('orchestrator received /work');
     service.kill('SIGTERM');
     expect(await ended).toEqual([0, null]);

@@ -5,8 +5,6 @@ import { waitFor } from '../../harness/wait-for.ts';
 
 const env = {
   MANIFEST_HEARTBEAT_INTERVAL: '1',
-  MANIFEST_UNHEALTHY_AFTER: '30',
-  MANIFEST_REMOVE_AFTER: '60',
   MANIFEST_TTL_MIN: '0.5',
 };
 
@@ -36,7 +34,7 @@ test('after a restart of all members every read shows unknown until the heartbea
   });
   // From the very first answer on, on every member: never a leftover "up".
   const firstSeen = await Promise.all(
-    urls.map((url) => waitFor(() => statuses(url), { timeoutMs: 30_000, everyMs: 2, what: `a read at ${url}` })),
+    urls.map((url) => waitFor(() => statuses(url), { everyMs: 2, what: `a read at ${url}` })),
   );
   for (const seen of firstSeen) expect(seen).toEqual(Array(5).fill('unknown'));
 
@@ -64,15 +62,14 @@ test('after a restart of all members every read shows unknown until the heartbea
 });
 
 test('neither the restart of one member nor a change of leader turns any instance unknown', async () => {
-  // Nobody sends heartbeats here, and a slow machine may take minutes.
-  cluster = await startCluster({ env: { ...env, MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
+  cluster = await startCluster({ env });
   const { urls } = cluster;
   for (let i = 0; i < 5; i++) {
     await call(urls[0] ?? '', 'POST', '/v1/services', registration('survivor', `survivor-${i}`));
   }
   const allUp = async () => {
     for (const url of urls) {
-      const seen = await waitFor(() => statuses(url), { timeoutMs: 20_000, what: `a read at ${url}` });
+      const seen = await waitFor(() => statuses(url), { what: `a read at ${url}` });
       expect(seen).toEqual(Array(5).fill('up'));
     }
   };

@@ -3,13 +3,13 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { run } from '../../cli/command-line.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 
 let cluster: Cluster;
 let client: ManifestClient;
 let address: string;
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+  cluster = await Cluster.start({ nodes: 1 });
   client = new ManifestClient(cluster.url(0));
   address = `127.0.0.1:${(await freePorts(1))[0]}`;
   // The first check starts the member's probe process, which can take longer than the wrapper waits.

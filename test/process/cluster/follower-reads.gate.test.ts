@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { idleMs } from '../../client/idle-clock.ts';
-import { type Cluster, startCluster } from '../../harness/cluster.ts';
+import { type Cluster, defaultRequestLimits, startCluster } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await startCluster();
+  cluster = await startCluster({ env: defaultRequestLimits });
 });
 
 afterAll(() => cluster?.stop());

@@ -1,12 +1,12 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, onTestFinished } from 'vitest';
-import { startCluster } from '../../harness/cluster.ts';
+import { defaultRequestLimits, startCluster } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 
 /** Starts a cluster for this test, and returns it with functions that take the index of a member. */
 export async function startFounders(options?: Parameters<typeof startCluster>[0]) {
-  const cluster = await startCluster(options);
+  const cluster = await startCluster({ ...options, env: { ...defaultRequestLimits, ...options.env } });
   onTestFinished(() => cluster.stop());
 
   const member = (i: number) => {
@@ -33,7 +33,7 @@ export async function startFounders(options?: Parameters<typeof startCluster>[0]
     await waitFor(
       async () =>
         advice.test((await call(url, 'GET', '/v1/health').catch(() => null))?.body.reason) ? true : undefined,
-      { timeoutMs: 30_000, what: `${member(i).id} to say ${advice}` },
+      { what: `${member(i).id} to say ${advice}` },
     );
     expect(await call(url, 'GET', '/readyz')).toMatchObject({ status: 503, body: expect.stringMatching(advice) });
     expect((await call(url, 'GET', '/livez')).status).toBe(200);
@@ -47,7 +47,6 @@ export async function startFounders(options?: Parameters<typeof startCluster>[0]
     });
     expect((await cluster.status(i)).advice).toMatch(advice);
     await waitFor(async () => advice.test(readFileSync(member(i).logFile, 'utf8')) || undefined, {
-      timeoutMs: 30_000,
       what: `the log of ${member(i).id} to say ${advice}`,
     });
   }

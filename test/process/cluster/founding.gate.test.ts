@@ -21,7 +21,6 @@ test('members that each ran alone serve no clients with the same --peers, until 
   const { cluster, member, empty, register, idsAt, expectAdvice } = await startFounders({ manual: true });
   const registered = (i: number, id: string) =>
     waitFor(async () => ((await register(i, id).catch(() => 0)) === 201 ? true : undefined), {
-      timeoutMs: 30_000,
       what: `${member(i).id} to register ${id}`,
     });
   for (const i of [0, 1]) {

@@ -11,7 +11,7 @@ test('a standby replaces a voter, which returns with damaged data and serves as 
   onTestFinished(() => cluster.stop());
   const founders = cluster.members.slice(0, 3).map(({ id, peer }) => `${id}=127.0.0.1:${peer}`);
   const start = (i: number) => cluster.startMember(i, { MANIFEST_PEERS: founders.join() });
-  const patience = { timeout: 60_000, interval: 200 };
+  const patience = { interval: 200 };
   const roleAt = async (asked: number, i: number) => {
     const member = (await cluster.status(asked)).members[i];
     return member && roleOf(member);

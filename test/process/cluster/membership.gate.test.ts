@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from '../../harness/cluster.ts';
+import { type Cluster, clusterSecret, fastProgram, startCluster } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { noInstallation } from '../no-installation.ts';
@@ -17,11 +17,11 @@ const voters = async (i: number) =>
 
 async function votersAre(i: number, expected: readonly string[]): Promise<void> {
   const are = async () => ((await voters(i)).join() === expected.join() ? true : undefined);
-  await waitFor(are, { timeoutMs: 60_000, what: `${expected.join()} to vote` });
+  await waitFor(are, { what: `${expected.join()} to vote` });
 }
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 5, manual: true, env: patientRequests });
+  cluster = await startCluster({ nodes: 5, manual: true });
   for (const i of [0, 1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peers(0, 1, 2) });
   await cluster.leader(60_000);
 });

@@ -4,7 +4,7 @@ import { freePorts, patientRequests, startCluster } from '../../harness/cluster.
 import { waitFor } from '../../harness/wait-for.ts';
 
 test('a founder moves to another address, and the options of the others stay as they are', async () => {
-  const moving = await startCluster({ env: patientRequests });
+  const moving = await startCluster({ hasDefaultTimers: true, env: patientRequests });
   onTestFinished(() => moving.stop());
   const [port] = await freePorts(1);
   const addresses = moving.members.map(({ id, peer }, i) => `${id}=127.0.0.1:${i === 2 ? port : peer}`);

@@ -20,14 +20,12 @@ function start(path: string, parameters: readonly string[]) {
   onTestFinished(() => void child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (output += text));
-  const printed = (pattern: RegExp) =>
-    waitFor(() => pattern.exec(output)?.[0], { timeoutMs: 60_000, what: `${pattern}` });
+  const printed = (pattern: RegExp) => waitFor(() => pattern.exec(output)?.[0], { what: `${pattern}` });
   return { child, printed };
 }
 
 const untilTitled = ({ pid }: ChildProcess) =>
   waitFor(() => readFileSync(`/proc/${pid}/cmdline`, 'latin1').startsWith('chora-manifest') || undefined, {
-    timeoutMs: 60_000,
     what: 'the child process to start',
   });
 

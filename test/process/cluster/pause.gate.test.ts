@@ -51,7 +51,7 @@ test('a leader that was stopped for three lease times expires nobody and accepts
       const own = status.members.find(({ id }) => id === `node-${leader + 1}`);
       return own?.role === 'follower' && status.leader !== null ? status : undefined;
     },
-    { timeoutMs: 10_000, what: 'the old leader to follow' },
+    { what: 'the old leader to follow' },
   );
   // Long enough for an unfair expiry to be decided, proposed and applied.
   await new Promise((resolve) => setTimeout(resolve, 2 * unhealthyAfterMs));
@@ -83,14 +83,14 @@ test('an instance whose heartbeats stop turns unhealthy and goes, to the second'
       const { body } = await call(url, 'GET', '/v1/services/brief/brief-1');
       return body.status === 'unhealthy' ? performance.now() - beganMs : undefined;
     },
-    { timeoutMs: 10_000, what: 'the instance to turn unhealthy' },
+    { what: 'the instance to turn unhealthy' },
   );
   const removedMs = await waitFor(
     async () => {
       const { status } = await call(url, 'GET', '/v1/services/brief/brief-1');
       return status === 404 ? performance.now() - beganMs : undefined;
     },
-    { timeoutMs: 10_000, what: 'the instance to be removed' },
+    { what: 'the instance to be removed' },
   );
   expect(unhealthyMs).toBeGreaterThanOrEqual(unhealthyAfterMs - 50);
   expect(removedMs).toBeGreaterThanOrEqual(2 * unhealthyAfterMs - 50);

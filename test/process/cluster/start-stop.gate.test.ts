@@ -87,10 +87,7 @@ test.skipIf(process.platform === 'win32')('other users cannot read the data of a
   const data = join(directory, 'data');
   const running = async () => {
     const { child, said, ended } = serve(await freePorts(3), {});
-    await waitFor(() => said.out.includes('"serving"') || undefined, {
-      timeoutMs: 60_000,
-      what: 'the member to serve',
-    });
+    await waitFor(() => said.out.includes('"serving"') || undefined, { what: 'the member to serve' });
     const files = readdirSync(data, { recursive: true, encoding: 'utf8' }).map((name) => join(data, name));
     // Temporary files can disappear after they were listed.
     const modeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.mode ?? 0;
@@ -107,7 +104,7 @@ test.skipIf(process.platform === 'win32')('other users cannot read the data of a
 test.skipIf(process.platform === 'win32')('SIGUSR1 does not start the debugger of Node', async () => {
   const ports = await freePorts(3);
   const { child, said, ended } = serve(ports, { NODE_OPTIONS: '--inspect-port=0' });
-  await waitFor(() => said.out.includes('"serving"') || undefined, { timeoutMs: 60_000, what: 'the member to serve' });
+  await waitFor(() => said.out.includes('"serving"') || undefined, { what: 'the member to serve' });
   child.kill('SIGUSR1');
   await call(`http://127.0.0.1:${ports[0]}`, 'POST', '/v1/services', registration('shop', 'one'));
   child.kill('SIGTERM');
@@ -126,9 +123,9 @@ test.skipIf(process.platform === 'win32').each([
   await once(spawn('mkfifo', [join(data, 'CURRENT')]), 'exit');
   const graceMs = times === 1 ? 1_000 : 600_000;
   const { child, said, ended } = serve(await freePorts(3), { MANIFEST_SHUTDOWN_GRACE_MS: String(graceMs) });
-  await waitFor(() => said.out.includes('"starting"') || undefined, { timeoutMs: 20_000, what: 'the member to start' });
+  await waitFor(() => said.out.includes('"starting"') || undefined, { what: 'the member to start' });
   child.kill('SIGTERM');
-  await waitFor(() => said.out.includes('stopping; ') || undefined, { timeoutMs: 20_000, what: 'it to stop' });
+  await waitFor(() => said.out.includes('stopping; ') || undefined, { what: 'it to stop' });
   if (times === 2) {
     // Two signals within half a second are one wish.
     const again = setInterval(() => child.kill('SIGTERM'), 200);
@@ -151,10 +148,7 @@ test.skipIf(process.platform === 'win32')(
       BROKEN_DISK_PIPE: pipe,
       MANIFEST_SHUTDOWN_GRACE_MS: '1000',
     });
-    await waitFor(() => said.out.includes('"serving"') || undefined, {
-      timeoutMs: 60_000,
-      what: 'the member to serve',
-    });
+    await waitFor(() => said.out.includes('"serving"') || undefined, { what: 'the member to serve' });
     child.kill('SIGUSR2');
     await waitFor(
       async () => {
@@ -165,7 +159,7 @@ test.skipIf(process.platform === 'win32')(
         );
         return undefined;
       },
-      { timeoutMs: 60_000, what: 'a write to fail' },
+      { what: 'a write to fail' },
     );
     expect(await ended).toEqual([null, 'SIGKILL']);
     expect(said.err).toMatch(/^error: this member failed: .*; ended at once: not stopped within shutdown-grace-ms/);
@@ -177,7 +171,7 @@ test.skipIf(process.platform === 'win32')('no instance expires while a member st
   const url = `http://127.0.0.1:${ports[0]}`;
   const serving = async () => {
     const member = serve(ports, { MANIFEST_TTL_MIN: '0.1' });
-    await waitFor(() => member.said.out.includes('"serving"') || undefined, { timeoutMs: 60_000, what: 'a start' });
+    await waitFor(() => member.said.out.includes('"serving"') || undefined, { what: 'a start' });
     return member;
   };
   const { child, ended } = await serving();
@@ -208,10 +202,7 @@ test('dev limits the arenas of secured members, finds their leader, and prints a
   child.stdout.on('data', (part) => {
     out += part;
   });
-  const command = await waitFor(() => /npx chora-manifest (list .*)\n/.exec(out)?.[1], {
-    timeoutMs: 60_000,
-    what: 'the first steps',
-  });
+  const command = await waitFor(() => /npx chora-manifest (list .*)\n/.exec(out)?.[1], { what: 'the first steps' });
   expect(`${execFileSync(process.execPath, [fastProgram(), ...`${command}`.split(' ')], place)}`).toContain(
     'manifest-node-1',
   );

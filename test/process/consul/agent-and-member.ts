@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { end } from './real-consul.ts';
@@ -25,7 +25,7 @@ export async function startAgentAndMember(
   agentVariables: Record<string, string> = {},
   { nodeName = 'host-1', settings = [], program = fastProgram() }: Options = {},
 ): Promise<AgentAndMember> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program });
+  const cluster = await Cluster.start({ nodes: 1, program });
   const [http, dnsPort = 0] = await freePorts(2);
   const own = [
     `node_name = "${nodeName}"`,
@@ -40,7 +40,7 @@ export async function startAgentAndMember(
   const stop = () => end(child).then(() => cluster.stop());
   try {
     const findNode = async () => (await call(agent, 'GET', `/v1/catalog/node/${nodeName}`)).body?.Node;
-    await waitFor(findNode, { timeoutMs: 60_000, what: 'the agent to register its node' });
+    await waitFor(findNode, { what: 'the agent to register its node' });
   } catch (error) {
     await stop();
     throw error;

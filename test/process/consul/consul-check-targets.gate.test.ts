@@ -6,7 +6,6 @@ import { networkInterfaces } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 import { startAgentAndMember } from './agent-and-member.ts';
 import { consulProgram, startConsul } from './real-consul.ts';
 
@@ -57,7 +56,7 @@ test.runIf(consulProgram && process.platform === 'linux')('a check reaches what 
   }
   for (const [prober, url] of urls) {
     const readPassing = async () => (await call(url, 'GET', `/v1/health/service/of-${prober}?passing`)).body;
-    await expect.poll(readPassing, { timeout: patienceMs }).toHaveLength(hostsOfUrls.length + hostsOfTcp.length);
+    await expect.poll(readPassing).toHaveLength(hostsOfUrls.length + hostsOfTcp.length);
   }
   expect(probes).toEqual({ consul: probes.consul, member: probes.consul, agent: probes.consul });
 });

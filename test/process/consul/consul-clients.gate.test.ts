@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { consulProgram, end } from './real-consul.ts';
@@ -61,7 +61,7 @@ describe.skipIf(!consulProgram || !traefik || !prometheus)("Consul's clients, un
     [port = 0, traefikPort = 0, prometheusPort = 0] = await freePorts(3);
     for (const { address, server } of replicas) await once(server.listen(port, address), 'listening');
     // The last test waits for this long.
-    cluster = await Cluster.start({ env: { ...patientRequests, MANIFEST_LEADER_WAIT_MS: '5000' } });
+    cluster = await Cluster.start({ env: { MANIFEST_LEADER_WAIT_MS: '5000' } });
     const [first, second] = cluster.members.map(({ rest }) => rest);
     start(traefik, [
       '--global.checknewversion=false',
@@ -111,9 +111,7 @@ describe.skipIf(!consulProgram || !traefik || !prometheus)("Consul's clients, un
   }
 
   const expectAllToUse = (...used: string[]) =>
-    expect
-      .poll(seen, { interval: 250, timeout: 60_000 })
-      .toEqual({ cli: used, npm: used, traefik: used, prometheus: used });
+    expect.poll(seen, { interval: 250 }).toEqual({ cli: used, npm: used, traefik: used, prometheus: used });
 
   test('find the instances that they register', async () => {
     const check = (address: string) => ({ http: `http://${address}:${port}/health`, interval: '1s' });

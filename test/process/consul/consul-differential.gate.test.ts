@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freePorts } from '../../harness/cluster.ts';
 import { call, type RestAnswer } from '../../harness/rest.ts';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 import { type AgentAndMember, startAgentAndMember } from './agent-and-member.ts';
@@ -57,7 +57,7 @@ describe.skipIf(!consulProgram).each<Place>(['member', 'agent'])('the %s respond
     consul = await startConsul(...settings);
     manifest = await startAgentAndMember({}, { nodeName: 'real', settings, program: process.env.COMPARED_PROGRAM });
     const hasMeta = async () => (await call(consul.url, 'GET', '/v1/catalog/node/real')).body.Node.Meta.rack;
-    await waitFor(hasMeta, { timeoutMs: patienceMs, what: 'Consul to register its node' });
+    await waitFor(hasMeta, { what: 'Consul to register its node' });
   });
 
   afterAll(async () => {
@@ -109,7 +109,7 @@ describe.skipIf(!consulProgram).each<Place>(['member', 'agent'])('the %s respond
         result = await sendToBoth(sent);
         return agrees();
       };
-      await waitFor(again, { timeoutMs: 10_000, what: 'equal catalogs' }).catch(() => {});
+      await waitFor(again, { what: 'equal catalogs' }).catch(() => {});
     }
     const { real, own, actual, expected } = result;
     const story = [...earlier.slice(-3), sent, real.body, own.body].map((each) => JSON.stringify(each)).join('\n');
@@ -253,7 +253,7 @@ describe.skipIf(!consulProgram)("the agent's DNS responds as that of the real Co
         const [own, { Services }] = [await read('agent/services'), await read('catalog/node/real')];
         return (Object.keys(own).length > count && Object.keys(own).every((id) => id in Services)) || undefined;
       };
-      await waitFor(hasAll, { timeoutMs: 60_000, everyMs: 250, what: 'all services in the catalog' });
+      await waitFor(hasAll, { everyMs: 250, what: 'all services in the catalog' });
     }
   });
 

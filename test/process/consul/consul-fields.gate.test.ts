@@ -70,7 +70,7 @@ async function fill(url: string, TCP: string): Promise<Server> {
   await put('agent/service/maintenance/drained?enable=true');
   const Check = { Name: 'db', ServiceID: 'db', Status: 'passing', Definition: { TCP, Interval: '10m' } };
   await put('catalog/register', { ...node, Service: { Service: 'db', Port: 1 }, Check });
-  await waitFor(async () => (await get('health/checks/drained'))[0], { timeoutMs: 60_000, what: 'the maintenance' });
+  await waitFor(async () => (await get('health/checks/drained'))[0], { what: 'the maintenance' });
   const { ID } = await put('session/create', { TTL: '1h', ServiceChecks: [{ ID: 'ttl' }] });
   await put('session/create', { TTL: '1h' });
   await put('kv/plain', 'value');
@@ -138,7 +138,7 @@ describe.skipIf(!consulProgram)("responses have the fields of the real Consul, w
     real = await fill(consul.url, new URL(consul.url).host);
     await call(consul.url, 'POST', '/v1/query', { Name: 'full', Service: { Service: 'full' } });
     const isHealthy = async () => (await call(consul.url, 'GET', '/v1/operator/autopilot/health')).body.Servers?.[0];
-    await waitFor(isHealthy, { timeoutMs: 60_000, what: "Consul's autopilot" });
+    await waitFor(isHealthy, { what: "Consul's autopilot" });
   });
 
   afterAll(() => consul?.stop());

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { run } from '../../cli/command-line.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
@@ -55,12 +55,12 @@ describe.skipIf(!consulProgram)('import consul', () => {
     consul = await startConsul(
       `acl { enabled = true, default_policy = "deny", tokens { master = "${token}", agent = "${token}" } }`,
     );
-    cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+    cluster = await Cluster.start({ nodes: 1 });
     const probed = (CheckID: string, probe: object) => ({ CheckID, Interval: '1s', ...probe });
     const web = { Name: 'Web', ID: 'web:1/a', Port: 80, Tags: ['a=`b`'], Meta: { version: '1.2.3' } };
     const checks = [probed('http', { HTTP: `http://${open}/health` }), probed('tcp', { TCP: open })];
     const first = () => write('agent/service/register', { ...web, Checks: checks }).then(() => true as const);
-    await waitFor(first, { timeoutMs: 30_000, what: 'Consul to know its token' });
+    await waitFor(first, { what: 'Consul to know its token' });
     await write('agent/service/register', {
       Name: 'down',
       Checks: [
@@ -83,7 +83,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
       (await ofConsul('GET', 'health/state/any?filter=Output==""')).body.filter(({ CheckID }: ShownCheck) =>
         /^(http|tcp)/.test(CheckID),
       );
-    await waitFor(async () => (await silent()).length === 0 || undefined, { timeoutMs: 30_000, what: 'all probes' });
+    await waitFor(async () => (await silent()).length === 0 || undefined, { what: 'all probes' });
   });
 
   afterEach(async () => {

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
 import { sendRaw, transactionOf } from '../../server/api/consul/key-requests.ts';
@@ -15,7 +15,7 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
 
   beforeAll(async () => {
     consul = await startConsul();
-    cluster = await Cluster.start({ env: patientRequests });
+    cluster = await Cluster.start();
   });
 
   afterAll(() => Promise.all([consul?.stop(), cluster?.stop()]));
@@ -74,7 +74,7 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
         const read = await sendRaw(cluster.url(0), 'PUT', 'txn?stale', transactionOf({ Verb: 'get', Key: 'kept' }));
         return read.headers['x-consul-knownleader'] === 'true' ? undefined : read;
       },
-      { what: 'the loss of the leader', timeoutMs: 30_000 },
+      { what: 'the loss of the leader' },
     );
     expect(response.status).toBe(200);
     expect(JSON.parse(response.text)).toMatchObject({ Results: [{ KV: { Value: 'eA==' } }], KnownLeader: false });

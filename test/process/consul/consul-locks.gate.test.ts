@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { consulProgram } from './real-consul.ts';
 
@@ -11,7 +11,7 @@ describe.skipIf(!consulProgram)('consul lock in a cluster of three members', () 
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await Cluster.start({ env: patientRequests });
+    cluster = await Cluster.start();
   });
 
   afterAll(() => cluster?.stop());

@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { call } from '../../harness/rest.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 import { type AgentAndMember, startAgentAndMember } from './agent-and-member.ts';
 
 let manifest: AgentAndMember;
@@ -26,9 +25,7 @@ describe.each(['member', 'agent'] as const)('a long filter at the %s', (kind) =>
 
   test('selects 1,000 services, also in a blocking query', async () => {
     for (const name of [names[0], `${kind}-unlisted`]) await register(name);
-    await expect
-      .poll(async () => namesIn(await read('health/state/any', listed)), { timeout: patienceMs })
-      .toEqual([names[0]]);
+    await expect.poll(async () => namesIn(await read('health/state/any', listed))).toEqual([names[0]]);
     expect(namesIn(await read('agent/checks', listed))).toEqual([names[0]]);
     let response = await read('health/state/any', listed);
     const registered = register(names[999]);

@@ -10,7 +10,7 @@ import { waitFor } from '../../harness/wait-for.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 
 const master = 'a-token-of-consul';
-const soon = { timeout: 20_000, interval: 20 };
+const soon = { interval: 20 };
 
 describe.skipIf(!consulProgram)('sync consul', () => {
   let consul: RealConsul;
@@ -62,8 +62,8 @@ describe.skipIf(!consulProgram)('sync consul', () => {
       ),
       startTestRegistry(),
     ]);
-    await waitFor(() => put('n1', { Service: 'db', Port: 5432 }), { timeoutMs: 30_000, what: 'the token of Consul' });
-  }, 60_000);
+    await waitFor(() => put('n1', { Service: 'db', Port: 5432 }), { what: 'the token of Consul' });
+  });
   afterAll(() => Promise.all([consul?.stop(), registry?.close()]));
 
   test('follows instances, health and maintenance, and a restart causes no event', async () => {

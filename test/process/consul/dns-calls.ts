@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Answer } from 'dns-packet';
 import { messagesIn } from '../../../src/agent/forward/dns-messages.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 import { decode, edns, framed, queryOf } from '../../server/api/dns/dns-member.ts';
 
 export const sizes = { few: 5, many: 40, most: 200 };
@@ -58,7 +58,7 @@ export interface DnsResult {
 }
 
 async function exchange(port: number, query: Buffer, isTcp: boolean): Promise<Buffer> {
-  const signal = AbortSignal.timeout(patienceMs);
+  const signal = AbortSignal.timeout(processPatienceMs);
   if (isTcp) {
     const socket = connect({ port, host: '127.0.0.1', signal });
     socket.write(framed(query));

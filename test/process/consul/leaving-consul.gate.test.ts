@@ -8,14 +8,14 @@ import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { run } from '../../cli/command-line.ts';
-import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, portBlock } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { isLongRun } from '../../long-run.ts';
 import { consulProgram } from './real-consul.ts';
 
-/** The script has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
-const basePort = 10_000 + (process.pid % 10) * 200;
+/** The script has ports at fixed distances. */
+const basePort = await portBlock();
 
 const withLocalPorts = (text: string) =>
   text.replaceAll(/\b9[56]\d\d\b/g, (port) => String(basePort + Number(port) - 9500));
@@ -73,7 +73,7 @@ describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
   });
 
   test('`apply` finds nothing to change after `consul services register` has read the same files', async () => {
-    const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+    const cluster = await Cluster.start({ nodes: 1 });
     onTestFinished(() => cluster.stop());
     const directory = temporaryDirectory();
     const http = { http: 'http://localhost:1/', header: { a: ['b'] }, interval: '1m', tls_skip_verify: true };

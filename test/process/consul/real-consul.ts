@@ -35,7 +35,7 @@ export async function startConsul(...settings: readonly string[]): Promise<RealC
   try {
     // Consul registers the check of its node a moment after its election, and creates no session without that check.
     const look = async () => (await call(url, 'GET', `/v1/health/state/passing?token=${token}`)).body?.[0]?.CheckID;
-    await waitFor(look, { timeoutMs: 40_000, what: 'Consul to register its node' });
+    await waitFor(look, { what: 'Consul to register its node' });
   } catch (error) {
     await end(child);
     throw error;

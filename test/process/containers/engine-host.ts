@@ -92,7 +92,7 @@ export class EngineHost {
         : [toolPath('podman'), '--root', storage, 'system', 'service', '--time=0', url];
     const env = { CONTAINERS_CONF: this.host.write('containers.conf', podmanSettings) };
     this.#engine = this.host.start(['sh', '-c', inCgroup, 'sh', ...command], { env });
-    await waitFor(() => this.docker('ps'), { timeoutMs: 30_000, what: this.name, everyMs: 200 });
+    await waitFor(() => this.docker('ps'), { what: this.name, everyMs: 200 });
   }
 
   /** Docker stops its containers too. Podman's containers keep running. */

@@ -1,10 +1,10 @@
 import { expect } from 'vitest';
 import { fastProgram } from '../../harness/cluster.ts';
-import { waitFor } from '../../harness/wait-for.ts';
+import { processPatienceMs, waitFor } from '../../harness/wait-for.ts';
 import type { Daemon } from '../host-agent/network.ts';
 import type { EngineHost } from './engine-host.ts';
 
-export const soon = { timeout: 15_000, interval: 200 };
+export const soon = { timeout: processPatienceMs, interval: 200 };
 
 const memberUrl = 'http://127.0.0.1:7500';
 
@@ -12,7 +12,7 @@ export const manifest = (...args: readonly string[]): string[] => [process.execP
 
 export async function startMember({ host }: EngineHost): Promise<void> {
   host.start(manifest('serve', '--data-dir', 'member', '--rest-port', '7500'));
-  await waitFor(() => host.run('curl', '-sf', `${memberUrl}/readyz`), { timeoutMs: 30_000, what: 'the member' });
+  await waitFor(() => host.run('curl', '-sf', `${memberUrl}/readyz`), { what: 'the member' });
 }
 
 /** The agent has no settings, so it must choose the host's address among those of the engine's bridges. */

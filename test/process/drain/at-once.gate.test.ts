@@ -15,7 +15,7 @@ test('fifty drains at three members take exactly three of ten instances, althoug
       const { status } = await call(cluster.url(member++ % 3), method, path, body, { headers });
       return status < 500 ? status : undefined;
     };
-    return waitFor(attempt, { timeoutMs: 60_000, everyMs: 200, what: `a decision on ${path}` });
+    return waitFor(attempt, { everyMs: 200, what: `a decision on ${path}` });
   };
 
   const ids = Array.from({ length: 10 }, (_, number) => `billing-${number}`);
@@ -38,7 +38,7 @@ test('fifty drains at three members take exactly three of ten instances, althoug
     const { status, body } = await call(cluster.url((leader + 1) % 3), 'GET', '/v1/services/billing');
     return status === 200 ? body : undefined;
   };
-  const listed = await waitFor(read, { timeoutMs: 60_000, what: 'the instances' });
+  const listed = await waitFor(read, { what: 'the instances' });
   const draining = listed.filter((each: { draining?: boolean }) => each.draining);
   expect(draining.map(({ id }: { id: string }) => id).sort()).toEqual(drained);
 });

@@ -138,7 +138,11 @@ async function rollOut(name: string, release: Release, expect: ExpectStatic) {
 describe.skipIf(!toolPath('haproxy')).concurrent('five servers with min_up 3', { timeout: 180_000 }, () => {
   beforeAll(async () => {
     [dnsPort = 0] = await freePorts(1);
-    cluster = await Cluster.start({ nodes: 1, env: { ...patientRequests, MANIFEST_DNS_PORT: String(dnsPort) } });
+    cluster = await Cluster.start({
+      hasDefaultTimers: true,
+      nodes: 1,
+      env: { ...patientRequests, MANIFEST_DNS_PORT: String(dnsPort) },
+    });
     writeFileSync(join(cluster.directory, 'systemctl'), systemctl, { mode: 0o755 });
   });
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { linkPackages } from '../packages/linked-packages.ts';
 import { adapted, blocksIn, sectionOf } from '../recipes/pages.ts';
@@ -18,7 +18,7 @@ let client: ManifestClient;
 let options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv };
 
 beforeEach(async () => {
-  registry = await Cluster.start({ nodes: 1, env: patientRequests });
+  registry = await Cluster.start({ nodes: 1 });
   client = new ManifestClient(registry.urls);
   const cwd = join(registry.directory, 'shop');
   mkdirSync(cwd);
@@ -43,7 +43,7 @@ function twoWorkers(earlier: readonly string[] = []): Promise<string[]> {
     const ids = (await client.getInstances('shop')).map(({ id }) => id);
     return ids.length === 2 && !ids.some((id) => earlier.includes(id)) ? ids : undefined;
   };
-  return waitFor(find, { timeoutMs: 60_000, what: 'two workers' });
+  return waitFor(find, { what: 'two workers' });
 }
 
 async function expectOneServer([id = '']: readonly string[]): Promise<void> {

@@ -40,7 +40,7 @@ async function countConfirmations(cluster: Cluster): Promise<number> {
 
 test('agents of both releases recover at members of both releases', { timeout: 600_000 }, async () => {
   const [released, current] = [await buildRelease(latestRelease, bundle), fastProgram()];
-  const cluster = await Cluster.start({ env: patientRequests, program: released });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, env: patientRequests, program: released });
   onTestFinished(() => cluster.stop());
   await Promise.all([
     startHost(cluster, 1, released, cluster.url(0)),

@@ -38,7 +38,7 @@ test('the agent serves the services of its files, keeps them through a restart, 
     const args = [fastProgram(), 'agent', '--config-dir', 'consul.d', '--data-dir', 'agent'];
     const env = { PATH: process.env.PATH, MANIFEST_URL: cluster.url(0) };
     const child = startProgram(process.execPath, args, { cwd: cluster.directory, env });
-    await waitFor(() => call(url, 'GET', '/v1/agent/services'), { timeoutMs: 60_000, what: 'the agent to listen' });
+    await waitFor(() => call(url, 'GET', '/v1/agent/services'), { what: 'the agent to listen' });
     return child;
   };
   const resolver = new Resolver();

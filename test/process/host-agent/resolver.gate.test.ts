@@ -28,8 +28,7 @@ test.runIf(canRun)('curl reaches a service whose address is a host name, and add
   host.start([...program, 'serve', '--data-dir', 'member', '--rest-port', '7500']);
   host.start([...program, 'agent', '--data-dir', 'agent', '--config-file', file, '--url', 'http://127.0.0.1:7500']);
 
-  const outputOf = (...command: string[]) =>
-    expect.poll(() => host.run(...command), { timeout: 40_000, interval: 250 });
+  const outputOf = (...command: string[]) => expect.poll(() => host.run(...command), { interval: 250 });
   for (const zone of ['consul', 'corp']) await outputOf(curl, '-sS', `db.service.${zone}:9000`).toBe('the database');
   await outputOf('getent', 'hosts', host.address).toContain('web-1.node.dc1.consul');
   await outputOf('getent', 'hosts', '127.0.0.99').toContain('db.example.test');

@@ -15,7 +15,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
   let registry: Cluster;
   beforeAll(async () => {
     kubernetes = await ApiServer.start();
-    registry = await Cluster.start();
+    registry = await Cluster.start({ hasDefaultTimers: true });
   }, startTimeoutMs);
   afterAll(() => Promise.all([kubernetes?.stop(), registry?.stop()]));
 

@@ -109,7 +109,7 @@ test.for<[string, Fault, number | null]>([
   await writers.untilWritten(1);
   writers.start(registry.url);
   const isQueued = async () => (await client.locks({ name }))[0]?.waiting === 1 || undefined;
-  await waitFor(isQueued, { timeoutMs: 60_000, what: 'the second claim' });
+  await waitFor(isQueued, { what: 'the second claim' });
   await fault(holder, proxy, name);
   await writers.untilWritten(2);
   expect(writers.turns).toEqual(inOrder(writers.turns));

@@ -32,7 +32,6 @@ const faults: Readonly<Record<string, (leader: number) => Promise<() => unknown>
 
 test.for(Object.entries(faults))(
   "two commands never run at once while the registry's leader is %s",
-  { timeout: 120_000 },
   async ([name, fault]) => {
     await cluster.processes.ready();
     const leader = await cluster.processes.leader();
@@ -50,7 +49,7 @@ test.for(Object.entries(faults))(
       const { waiting, holder } = (await lock()) ?? {};
       return waiting === 2 && holder?.fencing_token === writers.turns.at(-1) ? holder?.fencing_token : undefined;
     };
-    const token = await waitFor(contestedToken, { timeoutMs: 60_000, what: 'a writing holder and two claims' });
+    const token = await waitFor(contestedToken, { what: 'a writing holder and two claims' });
     const begun = inOrder(writers.turns).length;
 
     const endFault = await fault(leader);
@@ -61,7 +60,7 @@ test.for(Object.entries(faults))(
       if (!holder?.revoked) await client.revokeLock(name);
       return undefined;
     };
-    await waitFor(hasMoved, { timeoutMs: 60_000, what: 'the lock to change hands' });
+    await waitFor(hasMoved, { what: 'the lock to change hands' });
     await writers.untilWritten(begun + 1);
     await endFault();
     await cluster.processes.ready();

@@ -62,7 +62,7 @@ export class LockedWriters {
       const token = [...new Set(lines)][commands - 1];
       return lines.filter((each) => each === token).length >= 5 || undefined;
     };
-    await waitFor(hasWritten, { timeoutMs: 60_000, what: `command ${commands} to write` });
+    await waitFor(hasWritten, { what: `command ${commands} to write` });
   }
 }
 

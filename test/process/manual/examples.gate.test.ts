@@ -8,7 +8,7 @@ import { credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { npmEnvironment } from '../../harness/npm-environment.ts';
 import { hasModules, howToInstallPackages, projectDirectory, python } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
@@ -24,7 +24,7 @@ let client: ManifestClient;
 let directory = '';
 
 beforeAll(async () => {
-  registry = await Cluster.start({ nodes: 1, env: patientRequests });
+  registry = await Cluster.start({ nodes: 1 });
   client = new ManifestClient(registry.urls);
   directory = mkdtempSync(join(tmpdir(), 'manifest-examples-'));
   cpSync(from('examples'), directory, { recursive: true });
@@ -63,7 +63,7 @@ async function runExample(
       if (service.exitCode !== null) throw new Error(output.join(''));
       return (await client.getInstances(name, { status: 'up' }))[0];
     };
-    const { interfaces } = await waitFor(find, { timeoutMs: 60_000, what: `${file} to register` });
+    const { interfaces } = await waitFor(find, { what: `${file} to register` });
     await use(interfaces);
     service.kill('SIGTERM');
     await ended;

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { GuideSession, type GuideStep } from '../../harness/guide-session.ts';
 import { toolPath } from '../../harness/tools.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
 
 const lacksTools = toolPath('consul') === '' || toolPath('dig') === '';
@@ -41,7 +42,7 @@ async function checkStep(session: GuideSession, { commands, shown }: GuideStep):
     firstOutput = null;
     compareOutput(output, shown);
   };
-  await vi.waitFor(compareNextOutput, { timeout: 60_000, interval: 500 });
+  await vi.waitFor(compareNextOutput, { timeout: processPatienceMs, interval: 500 });
 }
 
 /** @param stepsInFirstTerminal what the reader does in the terminal of the registry, by the heading of the page */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, fastProgram } from '../../harness/cluster.ts';
+import { Cluster, defaultLeases, fastProgram, portBlock } from '../../harness/cluster.ts';
 
 /** Runs the code of README.md and the first examples of the manual as printed, except for ports and for the length of commands that never end. */
 
@@ -24,9 +24,9 @@ const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
   // The README's ports begin with 85; those of the test differ in these digits only.
-  const prefix = 200 + (process.pid % 100);
-  servicePort = prefix * 100 + 90;
-  cluster = await Cluster.start({ basePort: prefix * 100 });
+  const basePort = await portBlock();
+  servicePort = basePort + 90;
+  cluster = await Cluster.start({ basePort, env: defaultLeases });
   mkdirSync(join(project, '.manifest'), { recursive: true });
   folder = mkdtempSync(join(project, '.manifest/readme-'));
 });
@@ -44,15 +44,32 @@ function local(code: string): string {
     .replaceAll(/\b9000\b/g, String(servicePort));
 }
 
-async function run(command: string): Promise<string> {
-  const env = {
+const place = () => ({
+  cwd: project,
+  env: {
     ...process.env,
     MANIFEST_URL: `http://localhost:${cluster.members[0]?.rest}`,
     MANIFEST_ENDPOINTS: `localhost:${cluster.members[0]?.grpc}`,
     PYTHONPATH: 'clients/python/src',
-  };
-  const { stdout } = await promisify(execFile)('bash', ['-c', command], { cwd: project, env });
-  return stdout;
+  },
+});
+
+async function run(command: string): Promise<string> {
+  return (await promisify(execFile)('bash', ['-c', command], place())).stdout;
+}
+
+/** Runs commands of which the last never ends, until their output matches the pattern. */
+async function runUntil(commands: string, pattern: RegExp): Promise<void> {
+  const shell = spawn('bash', ['-c', `exec 2>&1\n${commands}`], { ...place(), detached: true });
+  let printed = '';
+  shell.stdout.setEncoding('utf8').on('data', (text: string) => {
+    printed += text;
+  });
+  try {
+    await expect.poll(() => printed).toMatch(pattern);
+  } finally {
+    if (shell.pid && shell.exitCode === null) process.kill(-shell.pid);
+  }
 }
 
 function blockWith(part: string): string {
@@ -143,20 +160,14 @@ describe('while the program runs again', () => {
     expect(steps.length).toBeGreaterThan(5);
     const withoutCounters = (json: string) => json.trim().replaceAll(/\d{15}|\d{4}-[\d:.T-]+Z|[\da-f-]{36}/g, 'N');
     for (const [, code = '', shown = ''] of steps) {
-      if (code.includes('/v1/watch')) {
-        const events = await run(`${local(code).trim()} --max-time 3 || true`);
-        expect(events).toMatch(/event: current\n.*"id":"pdf-1".*event: synced/s);
-      } else expect(withoutCounters(await run(local(code))), code).toBe(withoutCounters(shown));
+      if (code.includes('/v1/watch')) await runUntil(local(code), /event: current\n.*"id":"pdf-1".*event: synced/s);
+      else expect(withoutCounters(await run(local(code))), code).toBe(withoutCounters(shown));
     }
   });
 
   test('every command line works', async () => {
-    const code = blockWith('graph billing --dependents')
-      .replace(/(chora-manifest watch --initial)/, 'timeout 5 $1 || true')
-      .replaceAll('chora-manifest', `node '${fastProgram()}'`);
-    const said = await run(`set -e\n${code}`);
-    expect(said).toMatch(/billing[\s\S]*web/);
-    expect(said).toContain('current');
+    const code = blockWith('graph billing --dependents').replaceAll('chora-manifest', `node '${fastProgram()}'`);
+    await runUntil(`set -e\n${code}`, /billing.*web.*current/s);
   });
 
   test('with the variables that name all members, the programs start while the first member is down', async () => {

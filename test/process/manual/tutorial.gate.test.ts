@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { fastProgram } from '../../harness/cluster.ts';
+import { fastProgram, patientRaft, portBlock } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 
@@ -13,8 +13,8 @@ import { waitFor } from '../../harness/wait-for.ts';
 const read = (path: string) => readFileSync(join(projectDirectory, path), 'utf8');
 const page = read('docs/tutorial.md');
 
-/** `dev` needs ports at fixed distances. These are below the ranges of `freePorts`. */
-const basePort = 12_000 + (process.pid % 30) * 200;
+/** `dev` needs ports at fixed distances. */
+const basePort = await portBlock();
 
 const local = (text: string) =>
   text
@@ -64,12 +64,12 @@ function waitForLines(shown: string, output: () => string | Promise<string>): Pr
     }
     return true as const;
   };
-  return waitFor(hasAllLines, { timeoutMs: 60_000, everyMs: 500, what: 'the output of the tutorial' });
+  return waitFor(hasAllLines, { everyMs: 500, what: 'the output of the tutorial' });
 }
 
 /** Waits until `output` returns the lines of `shown`, and no other line. */
 async function waitForOutput(shown: string, output: () => Promise<string>): Promise<void> {
-  await expect.poll(async () => linesOf(await output()), { timeout: 60_000, interval: 500 }).toEqual(linesOf(shown));
+  await expect.poll(async () => linesOf(await output()), { interval: 500 }).toEqual(linesOf(shown));
 }
 
 /** Runs `npm start` in the first terminal, with the options that `command` passes to it. */
@@ -77,7 +77,9 @@ function startRegistry(command: string, data: string) {
   const [isStart, options = ''] = /^npm ci && npm start(?: -- (.+))?\n$/.exec(command) ?? [];
   expect(isStart, command).toBeDefined();
   const place = ['--base-port', String(basePort), '--data', data];
-  const dev = spawn(process.execPath, [fastProgram(), 'dev', ...place, ...(options.match(/\S+/g) ?? [])]);
+  const dev = spawn(process.execPath, [fastProgram(), 'dev', ...place, ...(options.match(/\S+/g) ?? [])], {
+    env: { ...process.env, ...patientRaft },
+  });
   const exited = once(dev, 'exit');
   const stop = async () => {
     dev.kill('SIGTERM');
@@ -111,7 +113,6 @@ async function followReadme(data: string): Promise<void> {
   const [start = '', register = '', , why = ''] = blocks;
   const registry = startRegistry(start, data);
   await waitFor(() => registry.screen.text.includes('cluster ready') || undefined, {
-    timeoutMs: 60_000,
     what: 'the cluster of the README',
   });
   const run = openShell();

@@ -143,7 +143,7 @@ function expectEvenTraffic(): void {
 describe.skipIf(!toolPath('haproxy') || !toolPath('traefik'))('HAProxy, Traefik, xDS and both clients', () => {
   beforeAll(async () => {
     dnsPorts = await freePorts(members.length);
-    cluster = await Cluster.start({ manual: true });
+    cluster = await Cluster.start({ hasDefaultTimers: true, manual: true });
     for (const i of members) startMember(i);
     await cluster.ready();
     survivor = ((await cluster.leader()) + 1) % members.length;

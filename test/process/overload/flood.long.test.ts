@@ -48,7 +48,10 @@ async function snapshotIndexOf(url: string): Promise<number> {
 test('members with a small heap survive a flood of registrations, and no lease is lost', async () => {
   const lease = { MANIFEST_HEARTBEAT_INTERVAL: '1', MANIFEST_UNHEALTHY_AFTER: '5', MANIFEST_REMOVE_AFTER: '10' };
   const snapshots = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' };
-  const running = await startCluster({ env: { NODE_OPTIONS: '--max-old-space-size=128', ...lease, ...snapshots } });
+  const running = await startCluster({
+    hasDefaultTimers: true,
+    env: { NODE_OPTIONS: '--max-old-space-size=128', ...lease, ...snapshots },
+  });
   cluster = running;
   const fleet = Array.from({ length: 10 }, (_, i) => new HeartbeatingService(running.urls, 'fleet', `i-${i}`, 1_000));
   await Promise.all(fleet.map((service) => service.start()));
@@ -106,7 +109,7 @@ test('members with a small heap survive a flood of registrations, and no lease i
 
 test('a listed instance can register again while a flood of writes makes others wait', async () => {
   const env = { NODE_OPTIONS: '--max-old-space-size=128', MANIFEST_VALIDATE_DEPENDENCIES: 'true' };
-  cluster = await startCluster({ nodes: 1, env });
+  cluster = await startCluster({ hasDefaultTimers: true, nodes: 1, env });
   const url = cluster.url(0);
   const register = (id: string, metadata = {}) =>
     call(url, 'POST', '/v1/services', registration('fleet', id, { metadata, ttl: floodTtl }));

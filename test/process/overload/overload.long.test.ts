@@ -5,6 +5,7 @@ import { call } from '../../harness/rest.ts';
 
 test('all members report since when a slow follower delays the lease clock, and stop when it is well again', async () => {
   const cluster = await startCluster({
+    hasDefaultTimers: true,
     env: { ...patientRequests, MANIFEST_ELECTION_TIMEOUT_MS: '3000' },
   });
   onTestFinished(() => cluster.stop());

@@ -30,7 +30,7 @@ test.skipIf(isSkipped)('a data directory moves from x64 to arm64 and back', { ti
   const node = join(temporaryDirectory(), 'node');
   writeFileSync(node, '#!/bin/sh\nexec $EMULATOR "$NODE" "$@"\n', { mode: 0o755 });
   const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20' };
-  const cluster = await Cluster.start({ nodes: 1, manual: true, node, env });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, manual: true, node, env });
   onTestFinished(() => cluster.stop());
   const url = cluster.url(0);
   const start = async (machine: Record<string, string>) => {

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { units } from '../../../scripts/release/linux/tree.ts';
 import { readBackup } from '../../../src/member/backup/backup-files.ts';
-import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
+import { Cluster, defaultRequestLimits, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
@@ -95,7 +95,6 @@ test('the installation on Linux starts a member that saves backups and stops cle
 
   const backups = local('/var/backups/manifest');
   const backup = await waitFor(() => readdirSync(backups).find((name) => name.endsWith('.snapshot')), {
-    timeoutMs: 60_000,
     what: 'a scheduled backup',
   });
   expect((await readBackup(join(backups, backup))).meta.membership.voters).toEqual(['node-1']);
@@ -127,7 +126,6 @@ test.runIf(isLongRun)('a member that joined with an invitation rejoins with an e
     onTestFinished(() => void member.kill('SIGKILL'));
     const ready = () => call(`http://127.0.0.1:${ports[3 * i]}`, 'GET', '/readyz').catch(() => undefined);
     await waitFor(async () => member.exitCode !== null || (await ready())?.status === 200 || undefined, {
-      timeoutMs: 60_000,
       everyMs: 200,
       what: command,
     });
@@ -180,7 +178,7 @@ test.runIf(isLongRun)(
     onTestFinished(async () => void (member.kill('SIGKILL') && (await once(member, 'exit'))));
     const callSecured = await securedCalls(rest);
     const isServed = async () => (await callSecured('GET', '/v1/services/web/a')).status === 200 || undefined;
-    await waitFor(isServed, { timeoutMs: 60_000, everyMs: 200, what: 'the old instance' });
+    await waitFor(isServed, { everyMs: 200, what: 'the old instance' });
     const write = async (token?: string) =>
       (await callSecured('POST', '/v1/services', registration('web', 'b'), token)).status;
     expect([await write(''), await write()]).toEqual([401, 201]);
@@ -194,7 +192,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
   const resources = parseAllDocuments(readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8'));
   const { metadata, spec } = resources.map((resource) => resource.toJS()).find(({ kind }) => kind === 'StatefulSet');
   const [container] = spec.template.spec.containers;
-  const cluster = await Cluster.start({ nodes: spec.replicas, manual: true });
+  const cluster = await Cluster.start({ nodes: spec.replicas, manual: true, env: defaultRequestLimits });
   onTestFinished(() => cluster.stop());
   const network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
   const hosts: Record<string, string> = {};
@@ -226,7 +224,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
   const probe = async (i: number, name: string) =>
     (await call(cluster.url(i), 'GET', container[name].httpGet.path)).status;
   const passes = (i: number, name: string) =>
-    waitFor(async () => (await probe(i, name)) === 200 || undefined, { timeoutMs: 60_000, everyMs: 200, what: name });
+    waitFor(async () => (await probe(i, name)) === 200 || undefined, { everyMs: 200, what: name });
   const allReady = async () => {
     await cluster.ready();
     await Promise.all([0, 1, 2].map((i) => passes(i, 'readinessProbe')));
@@ -235,10 +233,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
   for (const i of [0, 1, 2]) startPod(i, i + 1);
   await allReady();
   await Promise.all([cluster.kill(0), cluster.kill(1)]);
-  await waitFor(async () => (await probe(2, 'readinessProbe')) === 503 || undefined, {
-    timeoutMs: 60_000,
-    what: 'no majority',
-  });
+  await waitFor(async () => (await probe(2, 'readinessProbe')) === 503 || undefined, { what: 'no majority' });
   expect([await probe(2, 'startupProbe'), await probe(2, 'livenessProbe')]).toEqual([200, 200]);
 
   // One gets a new address, and the other one gets the old address of the first.

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { noInstallation } from '../no-installation.ts';
@@ -55,7 +55,7 @@ describe('the files that npm packs', () => {
       mkdirSync(dirname(link), { recursive: true });
       symlinkSync(join(projectDirectory, 'node_modules', name), link);
     }
-  }, 180_000);
+  });
 
   afterAll(() => rmSync(project, { recursive: true, force: true }));
 
@@ -65,7 +65,7 @@ describe('the files that npm packs', () => {
 
   test('run a member, its probes, a command with its watchdog, and a call by name', async () => {
     const program = installed('bin/chora-manifest.js');
-    const cluster = await Cluster.start({ nodes: 1, program, env: patientRequests });
+    const cluster = await Cluster.start({ nodes: 1, program });
     onTestFinished(() => cluster.stop());
     const url = cluster.url(0);
     const target = createServer((_, response) => response.end());
@@ -75,7 +75,7 @@ describe('the files that npm packs', () => {
     const checks = [{ type: 'http', target: `http://127.0.0.1:${port}/health`, interval: 2 }];
     await call(url, 'POST', '/v1/services', registration('web', 'w-1', { checks }));
     const probed = async () => (await call(url, 'GET', '/v1/services/web/w-1')).body;
-    await expect.poll(probed, { timeout: 30_000 }).toMatchObject({ checks: [{ status: 'passing' }] });
+    await expect.poll(probed).toMatchObject({ checks: [{ status: 'passing' }] });
 
     const env = { ...noInstallation, PATH: process.env.PATH ?? '' };
     const locked = await run(process.execPath, [program, 'lock', 'report', '--url', url, '--', 'echo', 'ran'], { env });

@@ -48,7 +48,11 @@ test.skipIf(isMissing([...httpLibraries, toolPath('dig')], `Install dig. ${howTo
   'a preview reaches its own services and otherwise those of staging, and staging never reaches the preview',
   async () => {
     const [dnsPort] = await freePorts(1);
-    const cluster = await Cluster.start({ nodes: 1, env: { MANIFEST_DNS_PORT: String(dnsPort) } });
+    const cluster = await Cluster.start({
+      hasDefaultTimers: true,
+      nodes: 1,
+      env: { MANIFEST_DNS_PORT: String(dnsPort) },
+    });
     onTestFinished(() => cluster.stop());
     const url = cluster.url(0);
     const dig = async (name: string) => {

@@ -49,7 +49,7 @@ export class Registry {
       // On loopback, each member would count as another agent. A real machine has one address for all members.
       MANIFEST_CONSUL_IDS: 'cluster',
     };
-    const cluster = await Cluster.start({ env, authToken: adminToken });
+    const cluster = await Cluster.start({ hasDefaultTimers: true, env, authToken: adminToken });
     onTestFinished(() => cluster.stop());
     return new Registry(cluster);
   }

@@ -89,7 +89,7 @@ async function startMember(cluster: Cluster, keycloak: string): Promise<void> {
 // Keycloak's start takes most of the time, so one test follows all recipes.
 test.skipIf(lacksKeycloak)('people and workloads get their rights from Keycloak', { timeout: 900_000 }, async () => {
   const keycloak = await startKeycloak();
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const url = cluster.url(0);
   await administer(keycloak, 'POST', '', realmFor(url));

@@ -21,7 +21,7 @@ export function isMissing(paths: readonly string[], howToInstall: string): boole
 
 /** Starts three members, which run until the test ends. */
 export async function startMembers(options: { readonly manual?: boolean } = {}): Promise<Cluster> {
-  const cluster = await Cluster.start(options);
+  const cluster = await Cluster.start({ hasDefaultTimers: true, ...options });
   onTestFinished(() => cluster.stop());
   return cluster;
 }

@@ -24,7 +24,7 @@ interface Answer {
 
 /** Starts a member that lists `billing` and `mail`. */
 async function startRegistry() {
-  const cluster = await startCluster({ nodes: 1 });
+  const cluster = await startCluster({ hasDefaultTimers: true, nodes: 1 });
   onTestFinished(() => cluster.stop());
   const [url] = cluster.urls;
   const register = async (name: string, version: string): Promise<void> => {

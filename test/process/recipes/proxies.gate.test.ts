@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Agent, request } from 'undici';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Cluster, freePorts } from '../../harness/cluster.ts';
+import { Cluster, defaultRequestLimits, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
@@ -16,7 +16,7 @@ import { destroySession } from '../../server/http2/destroy-session.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 
-const env = { MANIFEST_TRUSTED_PROXIES: '127.0.0.1/32' };
+const env = { ...defaultRequestLimits, MANIFEST_TRUSTED_PROXIES: '127.0.0.1/32' };
 const [haproxyConfiguration = ''] = blocksIn(sectionOf('proxies.md', 'HAProxy'), 'text');
 const clientAddress = '127.0.0.21';
 
@@ -55,7 +55,7 @@ function addressSeenThrough(url: string, { ca = '', token = '' } = {}): Promise<
   const headers = { 'x-forwarded-for': '10.9.9.9', ...(token && { authorization: `Bearer ${token}` }) };
   const look = async () =>
     JSON.parse(await (await request(`${url}/v1/agent/self`, { dispatcher, headers })).body.text()).Manifest.Address;
-  return waitFor(look, { timeoutMs: 30_000, what: 'a response through the proxy' });
+  return waitFor(look, { what: 'a response through the proxy' });
 }
 
 function grpcStatusAt(url: string, ca?: string): Promise<string> {
@@ -69,7 +69,7 @@ function grpcStatusAt(url: string, ca?: string): Promise<string> {
     const [trailers] = await Promise.race([once(stream, 'trailers'), once(stream, 'close')]);
     return trailers?.['grpc-status'];
   };
-  return waitFor(look, { timeoutMs: 30_000, what: 'a gRPC status through the proxy' });
+  return waitFor(look, { what: 'a gRPC status through the proxy' });
 }
 
 /** Each paragraph of the diff names its place by its unchanged lines. */
@@ -94,7 +94,7 @@ describe.runIf(process.platform === 'linux' && toolPath('haproxy'))('HAProxy (ne
     await cluster.kill(1);
     const get = (path: string) => call(`http://${rest}`, 'GET', path);
     const isRefused = async () => (await get('/livez')).status === 503 || undefined;
-    await waitFor(isRefused, { timeoutMs: 60_000, everyMs: 200, what: 'HAProxy to find no member ready' });
+    await waitFor(isRefused, { everyMs: 200, what: 'HAProxy to find no member ready' });
     expect((await get('/v1/catalog/services?stale')).status).toBe(200);
     expect((await get('/v1/services?consistency=stale')).status).toBe(200);
   });

@@ -28,7 +28,7 @@ let folder = '';
 
 async function startCluster(nodes: number): Promise<void> {
   // Nothing expires while this test runs.
-  cluster = await Cluster.start({ nodes, env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
+  cluster = await Cluster.start({ nodes });
   client = new ManifestClient(cluster.urls);
   folder = mkdtempSync(join(tmpdir(), 'manifest-backup-'));
   const script = `#!/bin/sh\nexec '${process.execPath}' '${fastProgram()}' "$@"\n`;
@@ -126,8 +126,7 @@ test('a backup that was saved under load begins a new cluster of any size, and w
       if (i % 5 === 0) await client.deregister({ name: `service-${writer}`, id: `id-${(i * 7) % 50}` }).catch(() => {});
     }
   });
-  const more = (count: number) =>
-    waitFor(() => events.length >= count || undefined, { timeoutMs: 60_000, what: `${count} events` });
+  const more = (count: number) => waitFor(() => events.length >= count || undefined, { what: `${count} events` });
   await more(300);
   await run(save);
   await more(events.length + 100);
@@ -135,7 +134,6 @@ test('a backup that was saved under load begins a new cluster of any size, and w
   await Promise.all(load);
   const { revision } = JSON.parse(await run('chora-manifest snapshot inspect backup.snapshot -o json'));
   await waitFor(() => events.some((event) => revisionOf(event) > revision) || undefined, {
-    timeoutMs: 60_000,
     what: 'events after the backup',
   });
   const saved = stateAt(revision, events);
@@ -148,7 +146,7 @@ test('a backup that was saved under load begins a new cluster of any size, and w
   cluster.startMember(0, { MANIFEST_PEERS: `node-1=127.0.0.1:${first?.peer}` });
   const compacted = (event: WatchEvent) => event.type === 'compacted' && event.new_cluster;
   const continued = (from: number) =>
-    waitFor(() => events.slice(from).some(compacted) || undefined, { timeoutMs: 60_000, what: 'the new cluster' });
+    waitFor(() => events.slice(from).some(compacted) || undefined, { what: 'the new cluster' });
   await continued(begun);
   const restored = (await listed()).filter(({ name }) => name !== 'manifest');
   expect(restored).toEqual(saved.filter(({ name }) => name !== 'manifest'));
@@ -232,7 +230,7 @@ test('the steps of a second restore keep both data directories, the first one ca
   await stopAll();
   await restoreWith(restore, directory);
   cluster.startMember(0, { MANIFEST_PEERS: `node-1=127.0.0.1:${cluster.members[0]?.peer}` });
-  await waitFor(() => listed().catch(() => undefined), { timeoutMs: 60_000, what: 'the new cluster' });
+  await waitFor(() => listed().catch(() => undefined), { what: 'the new cluster' });
   // The restored member and the old one run one after the other, at the same address.
   const [exportKeys, importKeys] = copyKeys
     .replace('http://10.0.0.9:8500', `${cluster.urls[0]}`)
@@ -249,7 +247,7 @@ test('the steps of a second restore keep both data directories, the first one ca
 
   if (!consul) return;
   cluster.startMember(0);
-  await waitFor(() => listed().catch(() => undefined), { timeoutMs: 60_000, what: 'the old cluster' });
+  await waitFor(() => listed().catch(() => undefined), { what: 'the old cluster' });
   expect((await fetch(key)).status).toBe(404);
   await run(importKeys);
   expect(await (await fetch(`${key}?raw`)).text()).toBe('blue');

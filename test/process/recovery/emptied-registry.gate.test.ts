@@ -34,10 +34,7 @@ test('clients of a registry that lost its data keep the instances of each servic
           .map(({ id }) => id)
           .join(' '),
       );
-    return waitFor(() => shown().every((each) => each === ids) || undefined, {
-      timeoutMs: 30_000,
-      what: `views of ${ids}`,
-    });
+    return waitFor(() => shown().every((each) => each === ids) || undefined, { what: `views of ${ids}` });
   };
 
   await register('old-1');

@@ -46,18 +46,17 @@ test('a member reports files that were deleted while it runs, and continues unti
   const directory = running.members[0]?.dataDirectory ?? '';
   const advice = async () => String((await call(running.url(0), 'GET', '/v1/health')).body.reason);
   const snapshots = () => readdirSync(join(directory, 'snapshots')).filter((name) => name.endsWith('.snapshot'));
-  const patiently = { timeout: 60_000 };
   await registerMany(running, 'first', 220);
-  await expect.poll(snapshots, patiently).toHaveLength(1);
+  await expect.poll(snapshots).toHaveLength(1);
   const snapshot = `snapshots/${snapshots()[0]}`;
   for (const path of [snapshot, 'log/00000001.log']) rmSync(join(directory, path));
   const deleted = 'Files were deleted or changed in the data directory of node-1: log/00000001.log';
-  await expect.poll(advice, patiently).toContain(`${deleted} and ${snapshot}. Do not restart node-1`);
+  await expect.poll(advice).toContain(`${deleted} and ${snapshot}. Do not restart node-1`);
   const adviceOfOther = async () => (await call(running.url(1), 'GET', '/v1/cluster')).body.advice;
-  await expect.poll(adviceOfOther, patiently).toContain(deleted);
+  await expect.poll(adviceOfOther).toContain(deleted);
 
   await registerMany(running, 'second', 300);
-  await expect.poll(advice, patiently).toContain(`${deleted}. Do not restart node-1`);
+  await expect.poll(advice).toContain(`${deleted}. Do not restart node-1`);
 
   // Without a backup, the snapshot is what is left.
   await running.kill(0);

@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 test('a follower that was down while the log was compacted comes back by snapshot', async () => {
-  cluster = await startCluster({ env: frequentSnapshots });
+  cluster = await startCluster({ hasDefaultTimers: true, env: frequentSnapshots });
   const follower = ((await cluster.leader()) + 1) % 3;
   await cluster.kill(follower);
   const acknowledged = await registerMany(cluster, 'many', 500, 600);
@@ -49,7 +49,7 @@ test('a member whose disk fills up ends with a clear message and no acknowledged
     rmSync(small, { recursive: true });
     context.skip(`a small file system cannot be mounted here: ${String(error)}`);
   }
-  cluster = await startCluster({ manual: true });
+  cluster = await startCluster({ hasDefaultTimers: true, manual: true });
   cluster.startMember(0, { MANIFEST_DATA_DIR: join(small, 'data') });
   cluster.startMember(1);
   cluster.startMember(2);

@@ -5,14 +5,14 @@ import { promisify } from 'node:util';
 import { expect } from 'vitest';
 import type { InstanceRecord } from '../../../src/shared/replicated/records.ts';
 import type { SourceRecord } from '../../../src/shared/replicated/sources/sources.ts';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
 import type { Following } from '../../harness/region-following.ts';
 import { call, type RestAnswer, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 
 /** Repeats `check` until it throws nothing. */
 export async function until(what: string, check: () => Promise<unknown>): Promise<void> {
-  await waitFor(() => check().then(() => true as const), { timeoutMs: 60_000, what });
+  await waitFor(() => check().then(() => true as const), { what });
 }
 
 /** Runs `chora-manifest` with only these variables, and returns its standard output. */
@@ -35,7 +35,7 @@ export class Region {
   static async start(name: string, nodes = 1, more: Readonly<Record<string, string>> = {}): Promise<Region> {
     const [dnsPort = 0] = await freePorts(1);
     const dns = nodes === 1 ? { MANIFEST_DNS_PORT: String(dnsPort) } : {};
-    const env = { ...patientRequests, ...dns, MANIFEST_DATACENTER: name, ...more };
+    const env = { ...dns, MANIFEST_DATACENTER: name, ...more };
     const region = new Region(name, await Cluster.start({ nodes, env }), dnsPort);
     await until('the members to list themselves', async () =>
       expect(await region.get('services/manifest/instances')).toHaveLength(nodes),

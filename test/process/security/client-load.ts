@@ -6,7 +6,7 @@ import { waitFor } from '../../harness/wait-for.ts';
 import { instanceOf } from '../../server/security/secured.ts';
 
 export const until = (what: string, look: () => Promise<unknown> | unknown) =>
-  waitFor(async () => ((await look()) ? true : undefined), { timeoutMs: 60_000, everyMs: 100, what });
+  waitFor(async () => ((await look()) ? true : undefined), { everyMs: 100, what });
 
 /** Writes and reads until it is stopped. `rounds` resolves after some more of them, and fails if a request did. */
 export function load(clients: readonly (ManifestClient | GrpcClient)[]) {

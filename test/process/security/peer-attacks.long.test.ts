@@ -11,7 +11,7 @@ import { call, registration } from '../../harness/rest.ts';
 
 let cluster: Cluster;
 beforeEach(async () => {
-  cluster = await startCluster();
+  cluster = await startCluster({ hasDefaultTimers: true });
 });
 afterEach(() => cluster.stop());
 

@@ -39,7 +39,7 @@ async function invite(url: string, secret: string): Promise<number> {
 }
 
 test('the cluster secret is replaced in three restarts of each member, while the cluster serves', async () => {
-  const running = await startCluster({ manual: true, env: { MANIFEST_CLUSTER_SECRET: '' } });
+  const running = await startCluster({ hasDefaultTimers: true, manual: true, env: { MANIFEST_CLUSTER_SECRET: '' } });
   cluster = running;
   const start = (i: number, secrets: readonly string[]) => {
     const file = join(running.directory, `secret-${i}`);

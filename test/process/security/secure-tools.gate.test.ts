@@ -33,7 +33,7 @@ beforeAll(async () => {
   rest = `localhost:${cluster.members[0]?.rest}`;
   grpc = `localhost:${cluster.members[0]?.grpc}`;
   // As probes do: without TLS and without a token.
-  await waitFor(async () => (await cluster.get(0, '/readyz')).ok || undefined, { timeoutMs: 60_000, what: 'a member' });
+  await waitFor(async () => (await cluster.get(0, '/readyz')).ok || undefined, { what: 'a member' });
   const cli = `'${process.execPath}' '${fastProgram()}'`;
   await run(`${cli} ca > manifest-ca.pem; ${cli} token create tools --read --url https://${rest} > manifest.token`);
 });
@@ -94,6 +94,6 @@ test.skipIf(isMissing('prometheus') && process.env.CI !== 'true')(
       expect(byJob).toMatchObject({ manifest: { health: 'up' }, services: { labels: { service: 'manifest' } } });
       return true;
     };
-    await waitFor(look, { timeoutMs: 60_000, everyMs: 250, what: 'both targets' });
+    await waitFor(look, { everyMs: 250, what: 'both targets' });
   },
 );

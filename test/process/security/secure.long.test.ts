@@ -9,7 +9,7 @@ import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from
 import { closing, load, until } from './client-load.ts';
 
 test('a running cluster is switched to TLS and tokens, then to another CA, and no request fails', async () => {
-  const cluster = await Cluster.start({ env: patientRequests });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const restartAll = async (env: Record<string, string>) => {
     for (const i of [0, 1, 2]) {

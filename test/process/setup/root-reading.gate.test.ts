@@ -34,9 +34,9 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     machine.write('run/manifest.sh', `cd ..; exec chora-manifest serve --config served --data-dir data --host ${host}`);
     await succeeds(`${naming('cluster-secret-file', 'private/cluster-secret', 'served')}; systemctl start manifest`);
     const save = `chora-manifest snapshot save backup --url http://${host}:8500 --cluster-secret-file private/cluster-secret`;
-    await waitFor(() => succeeds(save).then(() => true), { timeoutMs: 60_000, what: 'a backup' });
+    await waitFor(() => succeeds(save).then(() => true), { what: 'a backup' });
     await succeeds('systemctl stop manifest');
-  }, 90_000);
+  });
   afterAll(() => machine.close());
 
   // As in the manual's recovery, only root can open `old`, whose files belong to the member's user.
@@ -165,7 +165,7 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     await succeeds('systemctl start manifest');
     onTestFinished(() => succeeds('systemctl stop manifest'));
     const program = 'MANIFEST_CONFIG=own/config.json chora-manifest';
-    await waitFor(() => succeeds(`${program} list`).then(() => true), { timeoutMs: 30_000, what: 'a list' });
+    await waitFor(() => succeeds(`${program} list`).then(() => true), { what: 'a list' });
     if ('secure' in options || 'cluster-secret-file' in options) await succeeds(`${program} snapshot save own/backup`);
     await succeeds(`systemctl stop manifest; rm -r old; mv new old; ${program} ${recover}`);
   });
@@ -224,9 +224,9 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
         `cd ..; exec chora-manifest serve --config served --data-dir live --host ${host}`,
       );
       await succeeds('systemctl start manifest');
-      await waitFor(() => succeeds(`${save} first`).then(() => true), { timeoutMs: 60_000, what: 'a backup' });
+      await waitFor(() => succeeds(`${save} first`).then(() => true), { what: 'a backup' });
       return () => succeeds('systemctl stop manifest');
-    }, 90_000);
+    });
 
     describe.each([
       ['snapshot save', save],

@@ -47,7 +47,7 @@ async function failsWith(machine: Machine, command: string, file: string, proble
 }
 
 const until = (what: string, look: () => Promise<boolean>) =>
-  waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, everyMs: 300, what });
+  waitFor(async () => (await look()) || undefined, { everyMs: 300, what });
 
 function addService(machine: Machine, host: number): void {
   const settings = { node_name: `db-${host}`, client_addr: `${network}${host}`, advertise_addr: `10.0.0.${host}` };
@@ -185,7 +185,7 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     await succeeds(first, 'find var/lib/manifest -mindepth 1 -delete');
     await fails(first, 'timeout 20 sh run/manifest.sh', 'its data is missing');
     await fails(first, found, 'member replace');
-    const printed = await waitFor(() => admin('member replace node-1'), { timeoutMs: 60_000, what: 'a new leader' });
+    const printed = await waitFor(() => admin('member replace node-1'), { what: 'a new leader' });
     first.write('invitation', printed);
     const { err } = await succeeds(first, `chora-manifest setup --invitation-file invitation --host ${network}1`);
     expect(err).toMatch(/node-4 has joined the cluster. There are 3 voters.\nnode-1 has left/);

@@ -12,7 +12,10 @@ test.runIf(process.platform === 'linux')(
   async () => {
     const env = { MANIFEST_HEARTBEAT_INTERVAL: '1', MANIFEST_UNHEALTHY_AFTER: '5', MANIFEST_REMOVE_AFTER: '10' };
     // With a heap size, the harness omits its own flags for V8, so the members use memory as they do for users.
-    const cluster = await startCluster({ env: { ...env, NODE_OPTIONS: '--max-old-space-size=2048' } });
+    const cluster = await startCluster({
+      hasDefaultTimers: true,
+      env: { ...env, NODE_OPTIONS: '--max-old-space-size=2048' },
+    });
     const fleet = Array.from(
       { length: 10 },
       (_, i) => new HeartbeatingService(cluster.urls, 'billing', `b-${i}`, 1_000),

@@ -28,7 +28,7 @@ function environmentOf(name: string): string {
 }
 
 test('names the cause of six incidents, even after a later restart of all members', async () => {
-  const cluster = await Cluster.start({ env: patientRequests });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const failing = createServer((_request, response) => response.writeHead(503).end()).listen(0, '127.0.0.1');
   onTestFinished(() => void failing.close());

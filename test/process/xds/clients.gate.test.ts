@@ -7,7 +7,7 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { WatcherRecord } from '../../../src/shared/model/overview.ts';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
@@ -34,7 +34,7 @@ async function startGrpcurl(member: number): Promise<Caller> {
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ env: patientRequests });
+  cluster = await Cluster.start();
   [a, b, c] = [await startBackend('a'), await startBackend('b'), await startBackend('c')];
   const knowsAll = async () => (await cluster.status(0)).members.every(({ grpc_address }) => grpc_address) || undefined;
   await waitFor(knowsAll, { timeoutMs, what: 'the addresses of all members' });

@@ -18,7 +18,7 @@ import { documented, edsCluster, lacksEnvoy, overAds, startEnvoy, startPlainEnvo
 import { command, reaches, timeoutMs } from './setting.ts';
 
 async function startMember(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await Cluster.start({ nodes: 1, ...options });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, ...options });
   onTestFinished(() => cluster.stop());
   return cluster;
 }

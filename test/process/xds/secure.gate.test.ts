@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, onTestFinished, test } from 'vitest';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { type Backend, startBackend } from './backend.ts';
 import { grpcio, grpcJs, grpcurl } from './callers.ts';
@@ -26,7 +26,7 @@ function register({ id, address }: Backend, name: string): Promise<string> {
 }
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ manual: true, env: { ...patientRequests, MANIFEST_SECURE: 'true' } });
+  cluster = await Cluster.start({ manual: true, env: { MANIFEST_SECURE: 'true' } });
   for (const member of [0, 1, 2]) cluster.startMember(member);
   backend = await startBackend('a');
   for (const member of [0, 1, 2]) {

@@ -126,7 +126,7 @@ async function registerAll(): Promise<void> {
 
 describe.skipIf(lacksEnvoy)('in the same situations', () => {
   beforeAll(async () => {
-    cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+    cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, env: patientRequests });
     await registerAll();
     const clusters = rows.map(({ name }) => edsCluster(name, `${name}#REST`));
     callers.set('Envoy', await startPlainEnvoy(cluster, clusters));

@@ -379,7 +379,7 @@ describe('after a mass restart', () => {
       copier.tick(performance.now(), () => ['a']);
       return own.startRevision === foundingRevision || undefined;
     };
-    await waitFor(isCopied, { timeoutMs: 30_000, what: 'the copy', everyMs: 1 });
+    await waitFor(isCopied, { what: 'the copy', everyMs: 1 });
     expect(plain(await fleet.stored(foundingRevision, own))).toEqual(plain(original));
     expect(dropped).not.toHaveBeenCalled();
     await own.close();

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
-import { timeLimit } from '../../background/time-limit.ts';
 import { isLongRun } from '../../long-run.ts';
 import type { Act, Profile } from './days.ts';
 import { Stage, service } from './stage.ts';
@@ -36,7 +35,7 @@ const profiles: Profile[] = [false, true].flatMap((hasCheck) =>
 
 const pausesSeconds = isLongRun ? [5, 100, 1_000] : [100];
 
-test('an overview that skips finished jobs equals one that judges them', { timeout: timeLimit(120_000) }, () => {
+test('an overview that skips finished jobs equals one that judges them', () => {
   let skipped = 0;
   for (const profile of profiles) {
     for (const acts of pausesSeconds.flatMap((pauseSeconds) => [...lives(pauseSeconds)])) {

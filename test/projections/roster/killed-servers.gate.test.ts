@@ -1,12 +1,9 @@
 import { expect, test } from 'vitest';
-import { timeLimit } from '../../background/time-limit.ts';
 import { isLongRun } from '../../long-run.ts';
 import { KilledServers, quietSecond } from './killed-servers.ts';
 import { service } from './stage.ts';
 
-test('dead ids leave no vacancy and no surplus behind, so the next crash raises the alarm', {
-  timeout: timeLimit(120_000),
-}, () => {
+test('dead ids leave no vacancy and no surplus behind, so the next crash raises the alarm', {}, () => {
   for (let seed = 0; seed < (isLongRun ? 600 : 160); seed++) {
     const servers = new KilledServers(seed);
     const { size, acts } = servers;

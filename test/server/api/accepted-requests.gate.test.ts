@@ -29,9 +29,6 @@ const maxKeptBlocks = 8;
 /** The heap of an empty state, and the noise of a measurement. */
 const slackBytes = 500_000;
 
-/** A seed needs more than ten seconds of CPU time, so the usual limit of a minute is too short on a busy machine. */
-const timeout = 300_000;
-
 /** The rosters age with the wall clock, for days. To let so much time pass tick by tick would take too long. */
 class JumpingClock extends HandClock {
   aheadMs = 0;
@@ -107,7 +104,6 @@ function estimateOf(state: ProjectedState): number {
 
 test.each(seeds)(
   'no accepted request spoils a snapshot, stops the member or escapes the estimate, under seed %i',
-  { timeout },
   async (seed) => {
     const clock = new JumpingClock();
     const files = new MemoryFiles();

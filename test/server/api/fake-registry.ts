@@ -203,10 +203,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
 
   /** Waits until this many calls are held. */
   async held(calls: number): Promise<void> {
-    await waitFor(() => (this.#waiting === calls ? true : undefined), {
-      timeoutMs: 10_000,
-      what: `${calls} calls to be held`,
-    });
+    await waitFor(() => (this.#waiting === calls ? true : undefined), { what: `${calls} calls to be held` });
   }
 
   /** Lets every instance have another status, as time does. */

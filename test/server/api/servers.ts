@@ -6,6 +6,7 @@ import { createGrpcServer } from '../../../src/server/api/grpc/server.ts';
 import { PrometheusMetrics } from '../../../src/server/api/metrics/metrics.ts';
 import { createRestServer } from '../../../src/server/api/rest/server.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { fakeLocks } from './fake-locks.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { fakeSources } from './fake-sources.ts';
@@ -98,7 +99,7 @@ export async function startInFront(
   fake = new FakeRegistry(),
 ): Promise<RestTestServer> {
   const member = await startGrpc(settings, fake);
-  const client = new GatewayCalls([member.address], { timeoutMs: 5_000, discover: false });
+  const client = new GatewayCalls([member.address], { timeoutMs: patienceMs, discover: false });
   const metrics = new PrometheusMetrics();
   metrics.watchServices(client);
   const rest = createRestServer({

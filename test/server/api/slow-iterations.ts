@@ -43,5 +43,5 @@ export function holdLane(lane: Lane) {
     for (const queue of held.splice(0)) queue();
   };
   onTestFinished(end);
-  return { end, waiting: (count: number) => expect.poll(() => held.length, { timeout: 10_000 }).toBe(count) };
+  return { end, waiting: (count: number) => expect.poll(() => held.length).toBe(count) };
 }

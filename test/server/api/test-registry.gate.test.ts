@@ -68,7 +68,7 @@ test('a client registers an instance again after it expired in a test registry',
   for (const proxy of proxies) proxy.resume();
   await reregistered;
   const leases = async () => (await client.getInstances('billing')).map(({ lease_id }) => lease_id === kept.leaseId);
-  await expect.poll(leases, { timeout: 30_000 }).toEqual([true]);
+  await expect.poll(leases).toEqual([true]);
 });
 
 test('a member names the clients that watch a service, over REST and gRPC', async () => {

@@ -19,20 +19,16 @@ function start(code: string, stdout: number | 'pipe'): ChildProcess {
   return child;
 }
 
-it.runIf(process.platform === 'linux')(
-  'a process runs and ends while the disk of its log is full',
-  async () => {
-    const full = openSync('/dev/full', 'w');
-    const process = start(
-      `logger.info('starting'); setTimeout(() => { logger.info('stopping'); process.exit(3); }, 50);`,
-      full,
-    );
-    closeSync(full);
-    const [exitCode] = await once(process, 'exit');
-    expect(exitCode).toBe(3);
-  },
-  30_000,
-);
+it.runIf(process.platform === 'linux')('a process runs and ends while the disk of its log is full', async () => {
+  const full = openSync('/dev/full', 'w');
+  const process = start(
+    `logger.info('starting'); setTimeout(() => { logger.info('stopping'); process.exit(3); }, 50);`,
+    full,
+  );
+  closeSync(full);
+  const [exitCode] = await once(process, 'exit');
+  expect(exitCode).toBe(3);
+});
 
 it('a reader that stops for a while does not block the process, and gets all lines in order', async () => {
   const lines = 5_000;
@@ -48,7 +44,7 @@ it('a reader that stops for a while does not block the process, and gets all lin
     .split('\n')
     .map((line) => JSON.parse(line).i);
   expect(numbers).toEqual(Array.from({ length: lines }, (_, i) => i));
-}, 30_000);
+});
 
 it.each([
   ['the journal', 1, ['<6>', '<4>', '<3>']],

@@ -157,7 +157,7 @@ test('stops reading from the member while its client does not read, and still se
   for (let i = 0; i < 50; i++) await other.ask('a');
   expect(sent).toBeLessThan(10);
   slow.resume();
-  await expect.poll(() => sent, { timeout: 10_000 }).toBeGreaterThan(30);
+  await expect.poll(() => sent).toBeGreaterThan(30);
 });
 
 test('limits the number of streams and the size of a request', async () => {

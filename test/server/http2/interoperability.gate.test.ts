@@ -63,7 +63,7 @@ test('random fields are the same for Node’s HTTP/2 client, in both directions'
     }));
     expect(await echo(fields, Buffer.alloc(1))).toMatchObject({ head: fields, trailers: fields });
   }
-}, 60_000);
+});
 
 test('content of any length arrives in both directions', async () => {
   for (const length of [0, 1, 16_384, 16_385, 65_535, 65_536, 3_000_000]) {

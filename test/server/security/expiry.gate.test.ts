@@ -41,7 +41,7 @@ async function started(flags = {}) {
 const findingsAt = async ({ ask }: Secured): Promise<Finding[]> =>
   (await ask(adminToken, 'GET', '/v1/cluster')).body.findings;
 const metricsAt = async ({ ask }: Secured): Promise<string> => (await ask(adminToken, 'GET', '/v1/metrics')).body;
-const patiently = { timeout: 20_000, interval: 200 };
+const patiently = { interval: 200 };
 
 test('a member reports a certificate of its chain that expires soon, until the files are replaced', async () => {
   const { tlsCert, tlsKey, write } = certificateFiles();

@@ -80,7 +80,7 @@ beforeAll(async () => {
   };
   await member.remove('revoked');
   const isExpired = async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status === 401 || undefined;
-  await waitFor(isExpired, { timeoutMs: 10_000, what: 'the expiry' });
+  await waitFor(isExpired, { what: 'the expiry' });
 
   const directory = temporaryDirectory();
   const [tlsCert, tlsKey] = [join(directory.path, 'cert'), join(directory.path, 'key')];

@@ -6,7 +6,7 @@ import { adminToken, ca, instanceOf, type Secured, startSecured } from './secure
 
 const ttl = { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 };
 const metadata = { environment: 'production' };
-const patience = { timeout: 30_000, interval: 200 };
+const patience = { interval: 200 };
 let member: Secured;
 let gateway: string;
 let ofStaging: string;

@@ -59,7 +59,7 @@ export async function startSecured(flags: Record<string, string> = {}) {
   const lines: string[] = [];
   const logger = pino({ level: 'debug' }, { write: (line) => void lines.push(line) });
   const { member, stop } = await serveMember(readOptions({ flags: all, environment: {} }), logger);
-  await waitFor(() => member.registry.catchUp().then(() => true as const), { timeoutMs: 30_000, what: 'a leader' });
+  await waitFor(() => member.registry.catchUp().then(() => true as const), { what: 'a leader' });
   const url = `https://127.0.0.1:${restPort}`;
   return {
     url,

@@ -44,7 +44,7 @@ test('the list shows the last use, and further uses write nothing', async () => 
   const token = await member.create('used');
   expect(await listed('used')).toMatchObject({ last_used_at: null, expires_at: null });
   await member.ask(token, 'GET', '/v1/services');
-  await expect.poll(async () => (await listed('used')).last_used_at, { timeout: 10_000 }).toMatch(/^20/);
+  await expect.poll(async () => (await listed('used')).last_used_at).toMatch(/^20/);
   const stored = member.member.registry.tokens.find(hashOf(token));
   const timer = vi.spyOn(globalThis, 'setTimeout');
   for (let i = 0; stored && i < 100; i++) member.member.registry.tokens.noteUse(stored);

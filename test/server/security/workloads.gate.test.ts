@@ -137,7 +137,7 @@ test('a key that the issuer withdraws ends its tokens and their watches, and no 
   expect(await watch).toContain('has withdrawn the key');
   expect([(await whoAmI(kept)).status, (await whoAmI(withdrawn)).status]).toEqual([200, 401]);
   published.push(await jwkOf('new'));
-  await expect.poll(async () => (await whoAmI(withdrawn)).status, { timeout: 10_000 }).toBe(200);
+  await expect.poll(async () => (await whoAmI(withdrawn)).status).toBe(200);
 });
 
 test('an issuer that is down costs no lease, even after a restart and when tokens run out', async () => {
@@ -153,7 +153,7 @@ test('an issuer that is down costs no lease, even after a restart and when token
   await member.stop();
   member = await startSecured(flags);
   expect(await renew(token)).toBe(204);
-  await expect.poll(() => renew(expired), { timeout: 10_000 }).toBe(204);
+  await expect.poll(() => renew(expired)).toBe(204);
   expect((await member.ask(expired, 'POST', '/v1/services', instanceOf('billing'))).status).toBe(401);
   expect((await whoAmI(expired)).status).toBe(401);
   expect(await renew(await sign({ exp: inSeconds(-25 * 3_600) }))).toBe(401);

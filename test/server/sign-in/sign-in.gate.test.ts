@@ -151,7 +151,7 @@ describe('the sign-in through an OpenID provider', () => {
     provider.stop();
     await waitFor(
       async () => expect((await start()).message).toContain(`cannot reach the provider at ${provider.issuer}`) ?? true,
-      { timeoutMs: 20_000, what: 'the error' },
+      { what: 'the error' },
     );
   });
 

@@ -21,7 +21,7 @@ beforeAll(async () => {
     ...(await Promise.all(files.map((file) => import(join(directory, 'src/shared', file))))),
   );
   return remove;
-}, 120_000);
+});
 
 /** Compares the results of the inputs that the release accepts, and returns their number. */
 function compare<Input>(inputs: readonly Input[], read: (parsers: Parsers, input: Input) => unknown): number {

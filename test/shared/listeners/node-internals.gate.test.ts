@@ -16,7 +16,6 @@ import { filesBelow, read } from '../../structure/imports.ts';
 
 // These tests use plain servers of Node.js. A failure means that this version of Node.js has changed an internal.
 
-const patience = { timeout: 4_000 };
 const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
 
 /** Opens one connection to the server, and returns both of its ends. */
@@ -58,7 +57,7 @@ test('the HTTP parser gets a packet only when its intercepted data event is deli
   const delayed = delay(socket, 'data');
   parseFromDataEvents(socket);
   client.write(get('/'));
-  await expect.poll(() => delayed.length, patience).toBe(1);
+  await expect.poll(() => delayed.length).toBe(1);
   expect(responses).toHaveLength(0);
   delayed[0]?.();
   expect(responses).toHaveLength(1);
@@ -71,12 +70,12 @@ test.each([
 ])('listeners get an intercepted %s event only when it is delivered', async (event, disconnect) => {
   const { client, socket, responses } = await connectToHttp();
   client.write(get('/'));
-  await expect.poll(() => responses.length, patience).toBe(1);
+  await expect.poll(() => responses.length).toBe(1);
   const delayed = delay(socket, event);
   let isReceived = false;
   socket.on(event, () => (isReceived = true));
   disconnect(client);
-  await expect.poll(() => delayed.length, patience).toBe(1);
+  await expect.poll(() => delayed.length).toBe(1);
   expect(isReceived).toBe(false);
   delayed[0]?.();
   expect(isReceived).toBe(true);
@@ -92,11 +91,11 @@ test('a socket counts as paused by the HTTP server only while responses are back
   socket.resume();
 
   client.write(get('/unanswered') + get('/long') + get('/last'));
-  await expect.poll(() => isPausedByHttpServer(socket), patience).toBe(true);
+  await expect.poll(() => isPausedByHttpServer(socket)).toBe(true);
 
   client.resume();
   responses[0]?.end();
-  await expect.poll(() => isPausedByHttpServer(socket) || socket.isPaused(), patience).toBe(false);
+  await expect.poll(() => isPausedByHttpServer(socket) || socket.isPaused()).toBe(false);
 });
 
 test('the server announces the last response of a connection, and then closes the connection', async () => {
@@ -117,7 +116,7 @@ test.each([
   const errorListeners = socket.listeners('error');
   const packet = get('/first') + further;
   client.write(packet);
-  await expect.poll(() => socket.bytesRead, patience).toBe(packet.length);
+  await expect.poll(() => socket.bytesRead).toBe(packet.length);
   expect(responses.map(({ req }) => req.url)).toEqual(['/first']);
   expect(socket.listeners('error')).toEqual(errorListeners);
 
@@ -128,7 +127,7 @@ test.each([
 test('a queued response emits close when its connection closes, and counts as finished afterwards', async () => {
   const { client, responses } = await connectToHttp();
   client.write(get('/first') + get('/queued'));
-  await expect.poll(() => responses.length, patience).toBe(2);
+  await expect.poll(() => responses.length).toBe(2);
   const queued = responses[1] as ServerResponse;
   expect(queued.socket).toBeNull();
 

@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { UdpPort } from '../../../src/shared/listeners/udp-port.ts';
 import { freePorts } from '../../harness/cluster.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
 
 test('a port on all interfaces responds from the address of the query, also if that address is new', async () => {
   const addresses = ['127.0.0.2'];
@@ -19,7 +18,7 @@ test('a port on all interfaces responds from the address of the query, also if t
   expect(await responderOf('127.0.0.2')).toBe('127.0.0.2');
   expect(await responderOf('127.0.0.1')).toBe('127.0.0.1');
   addresses.push('127.0.0.3');
-  await expect.poll(() => responderOf('127.0.0.3'), { timeout: patienceMs }).toBe('127.0.0.3');
+  await expect.poll(() => responderOf('127.0.0.3')).toBe('127.0.0.3');
 });
 
 test.each(['0.0.0.0', '127.0.0.1'])('refuses a port that another program shares at %s', async (address) => {

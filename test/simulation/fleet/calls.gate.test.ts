@@ -9,7 +9,7 @@ service web health=heartbeats on=h1,h2,h3,h4,h5,h6
 35s kill web h2,h3,h4,h5
 50s end`;
 
-test('calls by name outlast a drain, a hang and the death of most instances', { timeout: 60_000 }, async () => {
+test('calls by name outlast a drain, a hang and the death of most instances', async () => {
   const { breaches, counts, text } = await live(day, [6]);
   expect(breaches, text).toEqual([]);
   expect(counts['6-call-lost'], 'the calls whose first attempt failed').toBeGreaterThan(0);
@@ -24,7 +24,7 @@ service web health=heartbeats on=h1,h2 ids=new
 30s hang web h1
 40s end`;
 
-test('a call tries an address only once, although several registrations have it', { timeout: 60_000 }, async () => {
+test('a call tries an address only once, although several registrations have it', async () => {
   const { breaches, text } = await live(crashLoop, [6]);
   expect(breaches, text).toEqual([]);
 });
@@ -34,7 +34,7 @@ service web health=heartbeats on=h1,h2,h3,h4,h5,h6
 20s power-off h1,h2,h3,h4,h5
 26s end`;
 
-test('a request that nobody has seen continues past five hosts without power', { timeout: 60_000 }, async () => {
+test('a request that nobody has seen continues past five hosts without power', async () => {
   const { breaches, counts, text } = await live(deadHosts, [6]);
   expect(breaches, text).toEqual([]);
   expect(counts['6-unseen-lost'], 'the calls that met a host without power').toBeGreaterThan(0);
@@ -46,7 +46,7 @@ service web.production health=heartbeats on=h1,h2,h3 serve=yes
 30s reuse web.production h2 by=web.staging
 36s end`;
 
-test('no call reaches another service or environment at a reused address', { timeout: 60_000 }, async () => {
+test('no call reaches another service or environment at a reused address', async () => {
   const { breaches, counts, text } = await live(reusedAddresses, [6]);
   expect(breaches, text).toEqual([]);
   expect(counts['6-unseen-lost'], 'the calls that were refused').toBeGreaterThan(0);
@@ -58,7 +58,7 @@ service web health=heartbeats on=h1,h2,h3,h4
 25s answer-500 web h1
 70s end`;
 
-test('an instance that answers 500 gets few calls, and a reset repeats no POST', { timeout: 60_000 }, async () => {
+test('an instance that answers 500 gets few calls, and a reset repeats no POST', async () => {
   const { breaches, counts, text } = await live(errors, [6]);
   expect(breaches, text).toEqual([]);
   expect(counts['6-errors-unbounded'], 'the responses with the status 500').toBeGreaterThan(0);
@@ -69,7 +69,7 @@ service web health=heartbeats on=h1,h2,h3 min_up=2 wrapped=yes
 25s roll-out web h1,h2,h3
 90s end`;
 
-test('a day with a safe restart under load has no report of a caller, and no alarm', { timeout: 60_000 }, async () => {
+test('a day with a safe restart under load has no report of a caller, and no alarm', async () => {
   const reports = vi.spyOn(RegistryCalls.prototype, 'reportCalls');
   onTestFinished(() => reports.mockRestore());
   const { breaches, text } = await live(healthyDay, [3, 4, 5], false);

@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ConfirmedResults } from '../../../src/member/service/confirmed-results.ts';
-import { timeLimit } from '../../background/time-limit.ts';
 import { live } from './live.ts';
 
 const day = `fleet members=1 hosts=3
@@ -8,7 +7,7 @@ service web health=agent on=h1,h2,h3
 30s kill-members 1 for=3
 55s end`;
 
-test("the fleet's agents confirm their instances after a restart", { timeout: timeLimit(120_000) }, async () => {
+test("the fleet's agents confirm their instances after a restart", async () => {
   const confirm = vi.spyOn(ConfirmedResults.prototype, 'confirm');
   onTestFinished(() => confirm.mockRestore());
   const story = await live(day);

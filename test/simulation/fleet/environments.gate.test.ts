@@ -2,7 +2,6 @@
 
 import { expect, test } from 'vitest';
 import type { Member } from '../../../src/member/member.ts';
-import { timeLimit } from '../../background/time-limit.ts';
 import { isLongRun } from '../../long-run.ts';
 import { SimulatedRandom } from '../random.ts';
 import { inOrder, parseDay } from './day.ts';
@@ -96,7 +95,6 @@ const cases = [
 
 test.each(cases.flatMap((each) => seeds.map((seed) => ({ ...each, seed }))))(
   'the reports on $environment (label $own) stay the same whatever happens in $others, under seed $seed',
-  { timeout: timeLimit(120_000) },
   async ({ environment, own, others, seed }) => {
     const random = new SimulatedRandom(`environments ${own} ${seed}`);
     const alone = [...servicesIn(own, true), ...eventsIn(own, random)];

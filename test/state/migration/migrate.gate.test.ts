@@ -117,7 +117,7 @@ it('loses nothing if the process is killed at any step', async () => {
     expect(fs.readdirSync(copy)).not.toContain('migration');
     fs.rmSync(copy, { recursive: true });
   }
-}, 180_000);
+});
 
 it.each([
   [{}, 'with --peers node-1=HOST:PORT,node-2=HOST:PORT,node-3=HOST:PORT.'],

@@ -15,7 +15,7 @@ const unreachable = new KubernetesError('unreachable', null, 'unavailable', null
 const forbidden = new KubernetesError('forbidden', 403, 'unauthorized', 'grant it');
 const expired = new KubernetesError('too old', 410, 'unavailable', null);
 
-const until = <Value>(read: () => Value) => expect.poll(read, { interval: 5, timeout: 20_000 });
+const until = <Value>(read: () => Value) => expect.poll(read, { interval: 5 });
 
 /** This API has no events: a test changes `objects`, and then breaks the watches. */
 class ScriptedApi {

@@ -44,7 +44,7 @@ function exporting(earlier: readonly InstanceRecord[] = [], info = vi.fn()) {
     if (!isRunning) void new Exporter({ ...options, lists: new WatchedLists(api, context) }).run(stopping.signal);
     isRunning = true;
     for (const reject of watches.splice(0)) reject(new KubernetesError('too old', 410, 'unavailable', null));
-    await expect.poll(() => versions, { timeout: 20_000 }).toEqual(expected);
+    await expect.poll(() => versions).toEqual(expected);
   };
 }
 

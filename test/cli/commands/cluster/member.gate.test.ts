@@ -192,7 +192,7 @@ test('a backup that is stopped by a signal leaves no file', async () => {
   const flags = ['--cluster-secret-file', join(folder, 'secret')];
   writeFileSync(join(folder, 'secret'), `${secret}\n`);
   const saving = run(['snapshot', 'save', join(folder, 'backup'), '--url', slow.url, ...flags], { signals });
-  await waitFor(() => readdirSync(folder).length > 1 || undefined, { timeoutMs: 10_000, what: 'a file' });
+  await waitFor(() => readdirSync(folder).length > 1 || undefined, { what: 'a file' });
   signals.emit('SIGTERM');
   expect(await saving).toEqual({ code: 1, out: '', err: 'error: stopped by SIGTERM\n' });
   expect(readdirSync(folder)).toEqual(['secret']);

@@ -67,7 +67,7 @@ it('shows a node that an operator has drained', async () => {
 it('names both addresses in the status when a second agent asks for a name', async () => {
   expect((await host('WEB-4', '10.0.0.99')).status).toBe(409);
   await expect
-    .poll(async () => (await command('status')).out, { timeout: 20_000 })
+    .poll(async () => (await command('status')).out)
     .toContain('node web-4 at 10.0.0.4: the agent at 10.0.0.99 asks for the same name');
 });
 

@@ -232,7 +232,7 @@ describe('gateway', () => {
     };
     // A pause counts once the gateway has noted that it runs.
     const register: HttpRequest = { method: 'POST', path: '/v1/services', json: validRegistration };
-    await expect.poll(() => write(register), { timeout: 15_000 }).toContain('was paused');
+    await expect.poll(() => write(register)).toContain('was paused');
     expect(await write({ method: 'DELETE', path: '/v1/services/billing/one' })).toContain('was paused');
   });
 });

@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { ClientRequest } from 'node:http';
 import { expect, onTestFinished, test } from 'vitest';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
-import { Cluster, patientRequests } from '../../../harness/cluster.ts';
+import { Cluster } from '../../../harness/cluster.ts';
 import { call } from '../../../harness/rest.ts';
 import { run } from '../../command-line.ts';
 
@@ -18,7 +18,7 @@ async function applying(url: string, services: readonly object[]) {
 test('many entries keep their order, their outcomes and their own errors', async () => {
   const cluster = await Cluster.start({
     nodes: 1,
-    env: { ...patientRequests, MANIFEST_VALIDATE_DEPENDENCIES: 'true' },
+    env: { MANIFEST_VALIDATE_DEPENDENCIES: 'true' },
   });
   onTestFinished(() => cluster.stop());
   const registry = { url: cluster.url(0) };

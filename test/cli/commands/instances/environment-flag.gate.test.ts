@@ -3,7 +3,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createProgram } from '../../../../src/cli/program.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
-import { patienceMs } from '../../../harness/wait-for.ts';
 import { run } from '../../command-line.ts';
 
 /** These commands read no services, or they change the instance or the lock that their arguments name. */
@@ -58,7 +57,7 @@ test('status and graph say so if the variable hides something, which a flag does
   expect(await notesIn('production')).toEqual([undefined, undefined]);
   await client.register({ ...web, id: 'test', metadata: { environment: 'staging' } });
   await expect
-    .poll(() => notesIn('production'), { timeout: patienceMs })
+    .poll(() => notesIn('production'))
     .toEqual([undefined, expect.stringMatching(/to production, .* services in staging\. Unset/)]);
   expect((await notesIn('staging'))[0]).toMatch(/to staging, .* problems in production\. Unset/);
   expect(await notesIn('staging', '--environment', 'staging')).toEqual([undefined, undefined]);

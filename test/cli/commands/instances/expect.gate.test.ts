@@ -9,7 +9,7 @@ it('status begins with a lost service, and expect ends the alarm', async () => {
   await using registry = await startMemberWith([]);
   const { client } = registry;
   // The counts of status must omit this instance.
-  await expect.poll(() => client.getInstances('manifest'), { timeout: 30_000 }).toHaveLength(1);
+  await expect.poll(() => client.getInstances('manifest')).toHaveLength(1);
   vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
   onTestFinished(() => void vi.unstubAllEnvs());
   const cli = (...words: string[]) => run([...words, '--url', registry.url]);

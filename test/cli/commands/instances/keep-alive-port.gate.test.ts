@@ -9,7 +9,7 @@ import { type PortProbes, untilPortOpens } from '../../../../src/cli/commands/in
 import { startingForms } from '../../../../src/cli/commands/instances/starting-checks.ts';
 import type { InstanceRecord, RegistrationBody } from '../../../../src/shared/replicated/records.ts';
 import { freePorts } from '../../../harness/cluster.ts';
-import { waitFor } from '../../../harness/wait-for.ts';
+import { processPatienceMs, waitFor } from '../../../harness/wait-for.ts';
 import { startMember } from '../../../server/api/dns/dns-member.ts';
 import { run } from '../../command-line.ts';
 
@@ -71,7 +71,7 @@ test('registers a service with a probed check at once, because it serves only wh
 const listed = async (name: string, query = ''): Promise<InstanceRecord[]> =>
   (await fetch(`${registry.url}/v1/services?service=${name}${query}`)).json() as Promise<InstanceRecord[]>;
 const serving = (name: string) => listed(name, '&status=serving');
-const eventually = <Value>(read: () => Promise<Value>) => expect.poll(read, { timeout: 10_000 });
+const eventually = <Value>(read: () => Promise<Value>) => expect.poll(read);
 
 /** Runs a service whose port the test opens itself. Resolves when the command has printed `text`. */
 async function started(name: string, flags: readonly string[], text = `registered ${name}/`) {
@@ -109,10 +109,12 @@ test.each([
   expect((await listed(name)).map((each) => each.checks?.map(({ type }) => type))).toEqual([checks]);
 });
 
-test('a service whose port stays closed is told how to get traffic', { timeout: 60_000 }, async () => {
+test('a service whose port stays closed is told how to get traffic', async () => {
   const { port } = await scene();
   const printed = await started('portless', ['--interface', `REST=http://127.0.0.1:${port}`]);
-  await expect.poll(printed, { timeout: 50_000 }).toMatch(/no traffic yet: .* --ready-at\. If it has no port/);
+  await expect
+    .poll(printed, { timeout: processPatienceMs })
+    .toMatch(/no traffic yet: .* --ready-at\. If it has no port/);
 });
 
 test('a drain that begins during the start outlasts it', async () => {
@@ -161,7 +163,7 @@ test.each(['"$@"; true', 'env -i "$@"; true', `trap 'kill $!; sleep 0.1' TERM; "
     const cleanUp = `setTimeout(() => { fs.writeFileSync('${file}', 'clean'); process.exit() }, 600)`;
     const program = `process.once('SIGTERM', () => ${cleanUp}); net.createServer().listen(${port}); setTimeout(process.exit, 20000)`;
     const script = ['sh', '-c', line, 'sh', ...node(program)];
-    const listens = () => waitFor(async () => (await isOpen()) || undefined, { timeoutMs: 10_000, what: 'the port' });
+    const listens = () => waitFor(async () => (await isOpen()) || undefined, { what: 'the port' });
     const { code, err } = await runUntilRegistered(['--interface', 'CLI=a'], script, listens);
     expect(code).toBe(143);
     expect(err).toMatch(/stopping the processes that your service has left: \d+\. .* start it separately/);

@@ -158,7 +158,7 @@ describe('register --keep-alive', () => {
         ],
         { signals },
       );
-      await waitFor(() => existsSync(pidFile) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+      await waitFor(() => existsSync(pidFile) || undefined, { what: 'the command to be ready' });
       expect(writes(registry)).not.toContain(deregister);
       signals.emit(name);
       expect((await ended).code).toBe(77);
@@ -182,7 +182,7 @@ describe('register --keep-alive', () => {
     const signals = new EventEmitter();
     const script = `trap ': > ${stopping}; sleep 0.2; exit 77' ${name.slice(3)}; : > ${ready}; while :; do sleep 0.05; done`;
     const ended = run([...flags, ...option, '--url', registry.url, '--', 'sh', '-c', script], { signals });
-    await waitFor(() => existsSync(ready) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+    await waitFor(() => existsSync(ready) || undefined, { what: 'the command to be ready' });
     signals.emit(name);
     expect((await ended).code).toBe(77);
     expect(wasStopping).toBe(false);
@@ -330,7 +330,7 @@ describe('register --keep-alive', () => {
       () => {},
       async () => void stops++,
     );
-    await waitFor(() => existsSync(ready) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+    await waitFor(() => existsSync(ready) || undefined, { what: 'the command to be ready' });
     signals.emit('SIGINT');
     // The instance is deregistered while the command finishes its requests.
     expect(stops).toBe(1);
@@ -471,7 +471,7 @@ describe('register --keep-alive', () => {
     };
     const script = `trap ': > ${stopping}; exit 77' TERM; : > ${ready}; while :; do sleep 0.05; done`;
     const ended = run([...flags, '--url', registry.url, '--', 'sh', '-c', script], { signals, onError });
-    await waitFor(() => existsSync(ready) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+    await waitFor(() => existsSync(ready) || undefined, { what: 'the command to be ready' });
     signals.emit('SIGTERM');
     const { code, err } = await ended;
     expect(code).toBe(77);
@@ -494,7 +494,7 @@ describe('register --keep-alive', () => {
     const signals = new EventEmitter();
     const script = `trap '' TERM; : > ${ready}; for i in $(seq 200); do [ -e ${done} ] && exit 77; sleep 0.05; done`;
     const ended = run([...flags, '--url', registry.url, '--', 'sh', '-c', script], { signals });
-    await waitFor(() => existsSync(ready) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+    await waitFor(() => existsSync(ready) || undefined, { what: 'the command to be ready' });
     signals.emit('SIGTERM');
     expect(await ended).toMatchObject({ code: 77, err: expect.not.stringContaining('could not deregister') });
   });

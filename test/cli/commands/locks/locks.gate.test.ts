@@ -24,7 +24,7 @@ test('locks shows the holder and the queue, and revoke takes the lock', async ()
   const { fencingToken } = await client.acquireLock('migrate', { owner: 'first', environment: 'staging' });
   client.acquireLock('migrate', { owner: 'second', environment: 'staging' }).catch(() => {});
   const table = `^NAME +ENVIRONMENT +STATE +TOKEN +SINCE +WAITING +HOLDER\nmigrate +staging +held +${fencingToken} .* 1 +first\n`;
-  await expect.poll(async () => (await chora('locks')).out, { timeout: 20_000 }).toMatch(new RegExp(`${table}$`));
+  await expect.poll(async () => (await chora('locks')).out).toMatch(new RegExp(`${table}$`));
   expect((await chora('locks migrate')).out).toContain('\nWaiting in staging:\n  1. second\n');
   expect(await chora('locks revoke migrate')).toMatchObject({ code: 3, err: expect.stringContaining('--environment') });
   expect(await chora('locks revoke migrate --environment staging')).toMatchObject({

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember } from '../../scripted-member.ts';
 
@@ -55,17 +55,11 @@ test.each([
   const flags = ['--url', member.url, '--timeout', '500ms', '--probe-port', `${port}`];
   const running = run([...(await syncArguments()), ...flags], { signals, onWrite: (out) => (log = out) });
   onTestFinished(() => void signals.emit('SIGTERM'));
-  await waitFor(() => log.includes('cannot read the source') || undefined, {
-    timeoutMs: patienceMs,
-    what: 'the first failure',
-  });
+  await waitFor(() => log.includes('cannot read the source') || undefined, { what: 'the first failure' });
   expect([await probe('/livez'), await probe('/readyz')]).toEqual([200, 503]);
 
   isAvailable = true;
-  await waitFor(async () => (await probe('/readyz')) === 200 || undefined, {
-    timeoutMs: patienceMs,
-    what: 'readiness',
-  });
+  await waitFor(async () => (await probe('/readyz')) === 200 || undefined, { what: 'readiness' });
   signals.emit('SIGTERM');
   expect(await running).toMatchObject({ code: 0 });
   await expect(probe('/livez')).rejects.toThrow();

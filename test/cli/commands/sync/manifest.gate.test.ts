@@ -42,7 +42,7 @@ test('copies a region under its own name, shows omissions as text, and sends it 
   const following = run([...args, '--token', 'local-token'], { signals });
   const shown = async (command: string) => (await run([command, '--url', local.url])).out;
   await expect
-    .poll(() => shown('regions'), { timeout: 10_000 })
+    .poll(() => shown('regions'))
     .toMatch(/^us +100 +current +1 +\d+s\nwarning: us omits 1 instance, such as web\/us-b: /m);
   const sources = await shown('sources');
   expect(sources).toMatch(/^us +manifest \(remote\) .*\nwarning: us omits 1 instance/m);

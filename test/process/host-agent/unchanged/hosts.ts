@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../../../harness/cluster.ts';
+import { Cluster, defaultLeases, fastProgram, freePorts } from '../../../harness/cluster.ts';
 import { call } from '../../../harness/rest.ts';
 import { startProgram } from '../../programs/program.ts';
 import { until } from '../site.ts';
@@ -21,7 +21,7 @@ fetch(process.env.SYSTEMCTL_URL + process.argv.slice(2).join('/')).then(({ ok })
 `;
 
 export async function startMember(): Promise<Cluster> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+  const cluster = await Cluster.start({ env: defaultLeases, nodes: 1 });
   onTestFinished(() => cluster.stop());
   return cluster;
 }

@@ -16,6 +16,7 @@ import {
 import { EventArchive } from '../../../../src/projections/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../../src/shared/replicated/machine.ts';
 import { registration } from '../../../harness/machine-driver.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { listed } from '../../../state/registry/instances.ts';
 
 let directory: string;
@@ -247,7 +248,7 @@ test.each<[string, Partial<ArchiveLimits>]>([
   await archive.store();
   expect(archive.startRevision).toBe(3_800);
   // A quiet registry continues, too. Each attempt of `waitFor` advances the timers.
-  await vi.waitFor(() => expect(archive.startRevision).toBeGreaterThan(6_000), { timeout: 10_000 });
+  await vi.waitFor(() => expect(archive.startRevision).toBeGreaterThan(6_000), { timeout: patienceMs });
 });
 
 test('events that were deleted for their age take no space from the others', async () => {

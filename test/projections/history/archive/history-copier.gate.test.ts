@@ -67,7 +67,7 @@ async function copy(own: TestMember, peers: Record<string, TestMember>, isDone: 
     own.copier.tick(nowMs, () => Object.keys(peers));
     return isDone() || undefined;
   };
-  await waitFor(tick, { timeoutMs: 20_000, what: 'the copy', everyMs: 1 });
+  await waitFor(tick, { what: 'the copy', everyMs: 1 });
 }
 
 test('earlier events are copied from the members that have them, with their index, and survive a restart', async () => {

@@ -15,7 +15,7 @@ import type { Probes } from '../../../../src/shared/model/checks/probes.ts';
 import { RegistryState } from '../../../../src/state/registry/registry-state.ts';
 import { isKept, memoryUsed } from '../../../garbage.ts';
 import { silentMetrics } from '../../../harness/silent-metrics.ts';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import type { HandClock } from '../../../member/hand-clock.ts';
 import type { Request } from './random-requests.ts';
 
@@ -173,11 +173,7 @@ export class ServedMember {
   async measureState(): Promise<number> {
     const [member, state] = [this.#member, this.#weakState];
     // A real timer of the closed server refers to the member for two seconds.
-    await waitFor(() => (member && !isKept(member)) || undefined, {
-      timeoutMs: patienceMs,
-      what: 'the end of the member',
-      everyMs: 700,
-    });
+    await waitFor(() => (member && !isKept(member)) || undefined, { what: 'the end of the member', everyMs: 700 });
     const withState = memoryUsed();
     this.#state = undefined;
     const withoutState = memoryUsed();

@@ -26,7 +26,7 @@ beforeAll(async () => {
 });
 
 const waiters = (count: number) =>
-  waitFor(() => apis.secured.member.watchers === count || undefined, { timeoutMs: 10_000, what: `${count} waiters` });
+  waitFor(() => apis.secured.member.watchers === count || undefined, { what: `${count} waiters` });
 
 describe.each([
   ['a member', () => apis.url],

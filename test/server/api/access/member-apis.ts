@@ -67,7 +67,6 @@ export async function startMemberApis(
   // On a busy machine, the creation of the servers blocks for so long that the member rejects writes as after a pause.
   const refusal = () => registry.deregister({ name: 'nothing', id: 'nothing' }).catch(({ code }) => code);
   await waitFor(async () => (await refusal()) === 'service_not_found' || undefined, {
-    timeoutMs: 30_000,
     what: 'the member to accept writes',
   });
   const client = new RawClient(address);

@@ -38,7 +38,7 @@ function askAt(url: string, method: string, path: string, body?: unknown, token 
     if (response.headers.has('retry-after') || response.status === 503) return undefined;
     return { code: response.status, body: (/^[[{]/.test(text) ? JSON.parse(text) : text) as Json };
   };
-  return waitFor(attempt, { timeoutMs: 10_000, what: `a response to ${method} ${path}` });
+  return waitFor(attempt, { what: `a response to ${method} ${path}` });
 }
 
 const opening = (): Json => ({ kind: 'kubernetes', holder_id: randomUUID() });
@@ -78,7 +78,7 @@ async function sendOverGrpc(change: SourceChange): Promise<unknown> {
     const answer = await apis.client.call('manifest.v1.Sources/ChangeSource', change, bearer('all-services'));
     return 'code' in answer && answer.code === status.UNAVAILABLE ? undefined : answer;
   };
-  const answer = await waitFor(attempt, { timeoutMs: 10_000, what: 'a response to ChangeSource' });
+  const answer = await waitFor(attempt, { what: 'a response to ChangeSource' });
   return 'response' in answer ? answer.response : answer;
 }
 

@@ -66,7 +66,7 @@ test("a client's watch goes on after an update", async () => {
   await expect.poll(openings).toHaveLength(1);
   const [first] = await openings();
   await update('watcher', '--backup');
-  await expect.poll(openings, { timeout: 10_000 }).not.toContain(first);
+  await expect.poll(openings).not.toContain(first);
   await apis.registry.register(instanceOf('later'));
   expect(await seen).toBe(true);
 });

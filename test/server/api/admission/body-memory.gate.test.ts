@@ -74,7 +74,7 @@ test('REST rejects long bodies while too many are in progress, and accepts them 
   expect((await Promise.race(responses)).status).toBe(503);
   finish();
   await Promise.all(responses);
-  await expect.poll(async () => (await post(server.url, long)).status, { timeout: 10_000 }).toBe(200);
+  await expect.poll(async () => (await post(server.url, long)).status).toBe(200);
 });
 
 test('gRPC counts the message of a write until its response is read', async () => {
@@ -99,12 +99,12 @@ test('a stream of heartbeats counts the batch whose response is not read, and th
   const next = batchOf(3_000);
   stream.write(next);
   // The next batch waits as it arrived. Decoded, it would take over a megabyte.
-  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(heldBytes + next.length);
+  await expect.poll(() => budget.held.bytes).toBe(heldBytes + next.length);
 });
 
 test('gRPC counts the message of a request that its client does not end, and does not decode it', async () => {
   const { session, budget } = await deafSession();
   requestBeside(session, 'manifest.v1.Registry/Heartbeats', {}).write(batch);
-  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBeGreaterThan(batch.length);
+  await expect.poll(() => budget.held.bytes).toBeGreaterThan(batch.length);
   expect(budget.held.bytes).toBeLessThan(2 * batch.length);
 });

@@ -44,7 +44,7 @@ it('a process whose heap is nearly full closes the connections of its clients, a
       (served) => served.text(),
       () => 'closed',
     );
-  await expect.poll(response, { timeout: 30_000 }).toBe('ok');
+  await expect.poll(response).toBe('ok');
   expect([child.exitCode, child.signalCode]).toEqual([null, null]);
   await expect(responses[0]?.text()).rejects.toThrow('terminated');
 });

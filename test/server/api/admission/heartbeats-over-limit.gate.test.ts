@@ -51,7 +51,7 @@ test('REST renews known leases although no place is left', async () => {
   });
   expect(renewedIds()).toEqual(['a', 'b']);
   expect((await call(url, 'POST', '/v1/heartbeats', { instances: [unknown, targets[2]] })).status).toBe(503);
-  await expect.poll(renewedIds, { timeout: 10_000 }).toEqual(['a', 'b', 'c']);
+  await expect.poll(renewedIds).toEqual(['a', 'b', 'c']);
 });
 
 test('gRPC renews known leases although no place is left', async () => {

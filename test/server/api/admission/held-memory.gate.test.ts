@@ -61,7 +61,7 @@ const ask = (session: http2.ClientHttp2Session) =>
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
-const until = (look: () => boolean, message: string) => expect.poll(look, { timeout: 20_000, message }).toBe(true);
+const until = (look: () => boolean, message: string) => expect.poll(look, { message }).toBe(true);
 
 describe('memory that clients hold', () => {
   beforeEach(() => {

@@ -68,7 +68,7 @@ test('unread responses count as held memory, and do not delay the responses to o
     socket.write(request.repeat(40));
     return socket;
   });
-  await expect.poll(() => budget.held.bytes, { timeout: 15_000 }).toBeGreaterThan(4 * 2 ** 20);
+  await expect.poll(() => budget.held.bytes).toBeGreaterThan(4 * 2 ** 20);
   const response = await fetch(`${url}/v1/services?limit=1000`);
   expect(await response.json()).toHaveLength(1_000);
   for (const socket of unread) socket.destroy();
@@ -124,6 +124,6 @@ test('a client that goes away in the middle of a long answer leaves nothing behi
     request.on('error', () => {});
   });
   // The member goes on serving, and the answer that nobody took is counted as such.
-  await expect.poll(async () => (await metrics.render()).includes('status="499"'), { timeout: 10_000 }).toBe(true);
+  await expect.poll(async () => (await metrics.render()).includes('status="499"')).toBe(true);
   expect((await fetch(`${url}/v1/services/web/web-1`)).status).toBe(200);
 });

@@ -30,7 +30,7 @@ test('an idle connection does not keep the headers of its last request', async (
     collect();
     return requests.map((request) => request.deref() !== undefined);
   };
-  await expect.poll(isKept, { timeout: 10_000 }).toEqual([false]);
+  await expect.poll(isKept).toEqual([false]);
   agent.destroy();
   await testServer.close();
 });

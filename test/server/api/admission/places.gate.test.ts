@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
 import type { ServedOptions } from '../../../../src/shared/model/service.ts';
 import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
+import { expectWithin } from '../../../harness/wait-for.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { definitionOf, requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../servers.ts';
@@ -90,10 +91,10 @@ async function start(protocol: string, settings: TestServerSettings = {}) {
     session
       ? overGrpc(session, name, missingBytes, headers)
       : overRest(Number(new URL('url' in server ? server.url : '').port), name, missingBytes);
-  const expectInUse = (...parts: string[]) => expect.poll(() => inUse(budget), { timeout: 10_000 }).toEqual(parts);
+  // The server itself checks its connections after 10 s.
+  const expectInUse = (...parts: string[]) => expectWithin(9_000, () => expect(inUse(budget)).toEqual(parts));
   /** Waits until the metrics have a call whose client left. */
-  const untilGone = () =>
-    expect.poll(() => server.metrics.render(), { timeout: 10_000 }).toMatch(/status="499"|code="1"/);
+  const untilGone = () => expect.poll(() => server.metrics.render()).toMatch(/status="499"|code="1"/);
   return { budget, fake, session, send, expectInUse, untilGone };
 }
 
@@ -176,7 +177,7 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     const end = await budget.responses.begin('other', 1_000_000);
     const list = vi.spyOn(fake, 'list');
     const { leave } = send('list');
-    await expect.poll(() => list, { timeout: 10_000 }).toHaveBeenCalled();
+    await expect.poll(() => list).toHaveBeenCalled();
     leave();
     await untilGone();
     end();
@@ -281,7 +282,7 @@ test('all places are free after a connection with requests behind a watch was cl
   socket.write(
     ['watch', 'services', 'watch'].map((to) => `GET /v1/${to} HTTP/1.1\r\nHost: localhost\r\n\r\n`).join(''),
   );
-  await expect.poll(() => inUse(budget), { timeout: 10_000 }).toEqual(['request', 'watch', 'held']);
+  await expect.poll(() => inUse(budget)).toEqual(['request', 'watch', 'held']);
   socket.destroy();
-  await expect.poll(() => inUse(budget), { timeout: 10_000 }).toEqual([]);
+  await expectWithin(9_000, () => expect(inUse(budget)).toEqual([]));
 });

@@ -96,7 +96,7 @@ test('bodies that wait to be parsed take memory, and are not parsed after their 
   expect(budget.held.bytes).toBe(body.length);
   const second = send();
   await turns.waiting(2);
-  await expect.poll(() => first.destroyed && rest.metrics.render(), { timeout: 10_000 }).toContain('status="499"');
+  await expect.poll(() => first.destroyed && rest.metrics.render()).toContain('status="499"');
   turns.end();
   await once(second, 'data');
   expect(rest.fake.heartbeatBatches).toBe(1);

@@ -12,8 +12,6 @@ import { startGrpc, startInside } from '../servers.ts';
 import { holdLane } from '../slow-iterations.ts';
 import { inUse, smallBudget } from './places.ts';
 
-const patience = { timeout: 10_000 };
-
 /** The server's side of the next connection. */
 function nextAccepted(): Promise<WeakRef<Socket>> {
   return new Promise((resolve) => {
@@ -46,9 +44,9 @@ test('a gRPC connection that is closed gives all back while the bytes of its cli
   expect(inUse(budget)).toEqual(['watch', 'held']);
 
   socket.deref()?.destroy();
-  await expect.poll(() => inUse(budget), patience).toEqual([]);
+  await expect.poll(() => inUse(budget)).toEqual([]);
   grpc.fake.seen.length = 0;
-  await expect.poll(() => isCollected(socket), patience).toBe(true);
+  await expect.poll(() => isCollected(socket)).toBe(true);
 });
 
 test.each([
@@ -97,5 +95,5 @@ test('a REST connection that is closed is not kept by its request that waits', a
   const socket = await accepted;
 
   client.resetAndDestroy();
-  await expect.poll(() => isCollected(socket), patience).toBe(true);
+  await expect.poll(() => isCollected(socket)).toBe(true);
 });

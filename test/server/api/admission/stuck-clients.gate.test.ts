@@ -58,7 +58,7 @@ test('a watch over REST ends when its client does not read', async () => {
   const testServer = await startInside({}, fake);
   closers.push(() => testServer.close());
   askWithoutReading(testServer.url, '/v1/watch?initial=true');
-  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => ended.mock.calls.length).toBe(1);
 });
 
 /** A connection without the buffers of a real one. */
@@ -75,7 +75,7 @@ test('a watch over REST ends when its client leaves a little unread', async () =
   closers.push(() => connection.destroy());
   testServer.server.emit('connection', connection);
   connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => ended.mock.calls.length).toBe(1);
 });
 
 test('a watch that has ended writes nothing more, although its client has not read the end', async () => {
@@ -91,7 +91,7 @@ test('a watch that has ended writes nothing more, although its client has not re
   closers.push(() => connection.destroy());
   testServer.server.emit('connection', connection);
   connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => ended.mock.calls.length).toBe(1);
   await setImmediate();
   for (let i = 0; i < 3; i++) {
     vi.advanceTimersByTime(15_000);
@@ -135,7 +135,7 @@ test('a watch over gRPC ends when its client does not read', async () => {
   session.on('error', () => {});
   closers.push(() => destroySession(session));
   requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
-  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => ended.mock.calls.length).toBe(1);
 });
 
 test('a watch over gRPC that is never read is reset, and the other calls of its connection continue', async () => {
@@ -149,7 +149,7 @@ test('a watch over gRPC that is never read is reset, and the other calls of its 
   session.on('error', () => {});
   closers.push(() => destroySession(session));
   const watch = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
-  await expect.poll(() => watch.closed, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => watch.closed).toBe(true);
   expect(session.closed || session.destroyed).toBe(false);
   const [head] = await once(requestBeside(session, 'manifest.v1.Cluster/Health', {}).end(Buffer.alloc(5)), 'response');
   expect(head).toHaveProperty(':status', 200);
@@ -163,7 +163,7 @@ test('a client that sends reflection requests and reads no response is cut off',
   closers.push(() => destroySession(session));
   const stream = requestBeside(session, reflectionPath, {});
   for (let i = 0; i < 100; i++) stream.write(listServices);
-  await expect.poll(() => session.closed, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => session.closed).toBe(true);
 });
 
 test('a client may leave its reflection call open after a response, as grpcurl does during a watch', async () => {
@@ -179,7 +179,7 @@ test('a client may leave its reflection call open after a response, as grpcurl d
     await once(stream, 'data');
   }
   // Memory that stays counted closes the connection after 30 s.
-  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(0);
+  await expect.poll(() => budget.held.bytes).toBe(0);
 });
 
 test('a client gets all responses to the reflection requests that it sends at once', async () => {
@@ -199,5 +199,5 @@ test('the connection of a long REST response is closed when its client does not 
   for (let i = 0; i < longRecords; i++)
     await testServer.fake.register({ ...validRegistration, id: `i-${i}`, metadata });
   askWithoutReading(testServer.url, `/v1/services/${validRegistration.name}/instances`);
-  await expect.poll(() => testServer.metrics.render(), { timeout: 10_000 }).toContain('status="499"');
+  await expect.poll(() => testServer.metrics.render()).toContain('status="499"');
 });

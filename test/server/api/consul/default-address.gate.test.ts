@@ -6,7 +6,6 @@ import { createRestServer } from '../../../../src/server/api/rest/server.ts';
 import { readOptions } from '../../../../src/server/config/options.ts';
 import { compatOf } from '../../../../src/server/serve-member.ts';
 import { freePorts } from '../../../harness/cluster.ts';
-import { patienceMs } from '../../../harness/wait-for.ts';
 import { apisOf, startMember } from '../dns/dns-member.ts';
 
 async function start(flags: Record<string, string>, more: Partial<CompatOptions> = {}) {
@@ -72,6 +71,6 @@ test('the member warns of a service that opens its port after its registration, 
   await listen('127.0.0.1');
   for (const [due] of timers.mock.calls.filter(([{ name }]) => name === 'warnIfOnlyLocal')) due();
   await expect
-    .poll(() => warn.mock.calls, { timeout: patienceMs })
+    .poll(() => warn.mock.calls)
     .toEqual([[expect.objectContaining({ service: 'web' }), expect.stringContaining('Set its Address to 127.0.0.1')]]);
 });

@@ -30,7 +30,7 @@ test("a real member is found in DNS without a token, and in Consul's API only wi
   const token = await member.create('web', { write: ['web'] });
   const path = '/v1/health/service/consul?passing';
   await expect
-    .poll(async () => (await member.ask(token, 'GET', path)).body, { timeout: 30_000 })
+    .poll(async () => (await member.ask(token, 'GET', path)).body)
     .toMatchObject([{ Service: { Service: 'consul', Address: '127.0.0.1', Port: member.restPort } }]);
   expect((await member.ask(null, 'GET', path)).status).toBe(403);
   const resolver = new Resolver();
@@ -78,7 +78,7 @@ test('a blocking query returns when the members change, and when a service takes
     const index = Number((await get('health/service/consul')).headers['x-consul-index']);
     const blocked = get(`health/service/consul?index=${index}`);
     const waiting = async () => JSON.stringify((await get('services/consul/watchers')).body);
-    await expect.poll(waiting, { timeout: 30_000 }).toContain('127.0.0.1');
+    await expect.poll(waiting).toContain('127.0.0.1');
     await change();
     const { body, headers } = await blocked;
     expect(Number(headers['x-consul-index'])).toBeGreaterThan(index);

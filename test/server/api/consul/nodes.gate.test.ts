@@ -207,7 +207,7 @@ test('the overview names a removed instance by its node', async () => {
   expect((await read('overview')).minimum_notes[0].text).toContain('until pg on Db-1 returns');
   await registry.deregister({ name, id: last.id });
   await expect
-    .poll(async () => (await read('overview')).problems, { timeout: 10_000 })
+    .poll(async () => (await read('overview')).problems)
     .toMatchObject([{ last_seen: { id: last.id, label: 'pg on db-2' } }]);
 });
 

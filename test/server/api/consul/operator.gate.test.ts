@@ -22,8 +22,7 @@ test('a cluster is unhealthy while one of its members is stopped', async () => {
   const cluster = new MemoryCluster();
   onTestFinished(() => cluster.stop());
   await cluster.start();
-  const health = () =>
-    expect.poll(async () => autopilotHealthOf(await cluster.member('a').cluster.status()), { timeout: 20_000 });
+  const health = () => expect.poll(async () => autopilotHealthOf(await cluster.member('a').cluster.status()));
   await health().toMatchObject({ Healthy: true, FailureTolerance: 1 });
   await cluster.stop('c');
   const Servers = [{ Healthy: true }, { Healthy: true }, { Name: 'c', Healthy: false, SerfStatus: 'failed' }];

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { expectWithin } from '../../../harness/wait-for.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { startGrpc } from '../servers.ts';
@@ -24,7 +25,7 @@ test('a watch that is cancelled while its next event is prepared ends at once', 
   const session = http2.connect(`http://${server.address}`);
   onTestFinished(() => destroySession(session));
   const call = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
-  await expect.poll(() => watch, { timeout: 10_000 }).toHaveBeenCalled();
+  await expect.poll(() => watch).toHaveBeenCalled();
   call.close(http2.constants.NGHTTP2_CANCEL);
-  await expect.poll(() => ended, { timeout: 10_000 }).toHaveBeenCalled();
-}, 30_000);
+  await expectWithin(9_000, () => expect(ended).toHaveBeenCalled());
+});

@@ -33,7 +33,7 @@ async function start() {
 test('grpc.health.v1 knows the server and two services, whatever was watched', async () => {
   const { call, watch } = await start();
   const unknown = watch('other');
-  await expect.poll(() => unknown, { timeout: 10_000 }).toEqual(['SERVICE_UNKNOWN']);
+  await expect.poll(() => unknown).toEqual(['SERVICE_UNKNOWN']);
   expect(await call(Check, { service: 'other' })).toBe(grpcStatus.NOT_FOUND);
   const serving = { status: 'SERVING' };
   expect(await call(Check, { service: '' })).toEqual(serving);
@@ -45,7 +45,7 @@ test('grpc.health.v1 knows the server and two services, whatever was watched', a
 test('grpc.health.v1 notifies watchers of each change, and of the shutdown of the server', async () => {
   const { testServer, call, watch } = await start();
   const [server, cluster] = [watch(''), watch('manifest.v1.Cluster')];
-  const received = (count: number) => expect.poll(() => server, { timeout: 10_000 }).toHaveLength(count);
+  const received = (count: number) => expect.poll(() => server).toHaveLength(count);
   await received(1);
   testServer.fake.healthReason = 'no leader';
   await received(2);
@@ -55,5 +55,5 @@ test('grpc.health.v1 notifies watchers of each change, and of the shutdown of th
   await testServer.close(10_000);
   await received(5);
   expect(server).toEqual(['SERVING', 'NOT_SERVING', 'SERVING', 'NOT_SERVING', grpcStatus.UNAVAILABLE]);
-  await expect.poll(() => cluster, { timeout: 10_000 }).toEqual(['SERVING', grpcStatus.UNAVAILABLE]);
-}, 30_000);
+  await expect.poll(() => cluster).toEqual(['SERVING', grpcStatus.UNAVAILABLE]);
+});

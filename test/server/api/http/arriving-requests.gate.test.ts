@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../../src/server/api/admission/held-memory.ts';
 import { arrivalOf, paceParsing, paceRequests } from '../../../../src/server/api/http/arriving-requests.ts';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { slowIterations } from '../slow-iterations.ts';
 import { Conversation } from './conversation.ts';
 
@@ -59,7 +59,7 @@ test('packets that arrive together are parsed in different turns', async () => {
   for (const conversation of conversations) {
     conversation.say('POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n');
   }
-  await waitFor(() => received === 5 || undefined, { timeoutMs: patienceMs, what: 'the headers of all requests' });
+  await waitFor(() => received === 5 || undefined, { what: 'the headers of all requests' });
   const endCounting = slowIterations(() => parsed.clear());
   for (const conversation of conversations) conversation.say(`${'1\r\n \r\n'.repeat(100)}0\r\n\r\n`);
   await Promise.all(conversations.map((conversation) => conversation.untilOver()));
@@ -83,7 +83,7 @@ test('a request whose packet waited for its turn arrived when the packet was rea
   await new Promise<void>((resolve) => parsing.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(parsing.address() as AddressInfo).port}`;
   const conversations = await Promise.all(Array.from({ length: 5 }, () => Conversation.with(url)));
-  await waitFor(() => accepted === 5 || undefined, { timeoutMs: patienceMs, what: 'all connections' });
+  await waitFor(() => accepted === 5 || undefined, { what: 'all connections' });
   for (const conversation of conversations)
     conversation.say('GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n');
   await Promise.all(conversations.map((conversation) => conversation.untilOver()));

@@ -141,7 +141,7 @@ describe('a connection', () => {
     conversation.say(`GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n${request.repeat(9)}`);
     await conversation.untilOver();
     expect(change.mock.calls.filter(([, bytes]) => bytes > 10_000)).toHaveLength(9);
-    await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 10_000, what: 'their end' });
+    await waitFor(() => budget.held.bytes === 0 || undefined, { what: 'their end' });
   });
 
   test('does not hold the body of a read, which would end a long poll after the timeout', async () => {

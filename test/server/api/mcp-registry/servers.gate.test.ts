@@ -125,10 +125,10 @@ test('calls a pre-release the latest version only if there is no stable version'
 test('omits an instance whose lease has run out', async () => {
   const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 600 };
   await register('silent', 'a', { permanent: false, ttl });
-  await expect.poll(async () => namesIn(await list('?search=silent')), { timeout: 20_000 }).toEqual([]);
+  await expect.poll(async () => namesIn(await list('?search=silent'))).toEqual([]);
   await ask('/v1/services/silent/a/heartbeat', 'PUT');
   expect((await get('silent')).name).toBe('manifest/silent');
-}, 30_000);
+});
 
 test('omits instances that an editor cannot use', async () => {
   const addresses = ['stdio://tool', 'a.test:80', 'http://a.test/?{secret}', `http://a.test/${'x'.repeat(500)}`];

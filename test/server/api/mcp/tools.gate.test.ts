@@ -7,7 +7,6 @@ import { connectAgent, revisions } from './agent.ts';
 useVirtualTime();
 
 let registry: TestRegistry;
-const patiently = { timeout: 30_000 };
 const connect = (revision?: string) => connectAgent(`${registry.url}/mcp`, revision);
 const interfaces = { MCP: 'http://127.0.0.1:9/mcp' };
 
@@ -129,7 +128,7 @@ test('waits for a version', async () => {
   expect(await ask('wait_for', { ...wanted, timeout_seconds: 0 })).toMatchObject({ ready: false });
   const waiting = ask('wait_for', { ...wanted, timeout_seconds: 600 });
   const watchers = async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body;
-  await expect.poll(watchers, patiently).toHaveLength(1);
+  await expect.poll(watchers).toHaveLength(1);
   await register('billing', {}, { id: 'billing-2', version: '2.0.0' });
   expect(await waiting).toMatchObject({ ready: true, id: 'billing-2', interfaces });
 });
@@ -168,12 +167,10 @@ test('notifies of subscribed services and of the list, and ends the watch with t
   const subscription = await client.listen({ resourceSubscriptions: [uri], resourcesListChanged: true });
   await register('other');
   await registry.advance(30_000);
-  await expect.poll(() => updates.map((each) => each.uri), patiently).toEqual(['list', uri]);
+  await expect.poll(() => updates.map((each) => each.uri)).toEqual(['list', uri]);
   expect((await client.readResource({ uri })).contents).toMatchObject([{ text: expect.stringContaining('unhealthy') }]);
   await subscription.close();
-  await expect
-    .poll(async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body, patiently)
-    .toEqual([]);
+  await expect.poll(async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body).toEqual([]);
 });
 
 test.each([

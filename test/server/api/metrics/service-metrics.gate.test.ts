@@ -8,6 +8,7 @@ import { Scheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
 import { systemClock } from '../../../../src/shared/base/runtime/system-facilities.ts';
 import { inOneGo, type Sliced } from '../../../../src/shared/base/slices.ts';
 import { agentService, nodeKey } from '../../../../src/shared/replicated/nodes/nodes.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { MemoryCluster } from '../../../member/memory-cluster.ts';
 import { World } from '../../../projections/views/verdict/world.ts';
 import { startInFront } from '../servers.ts';
@@ -118,7 +119,7 @@ test('a member requires the right to read, and reports its last state and its ag
   expect(ageIn(await scrape())).toBeLessThan(15);
 
   await cluster.stop(...[...cluster.members.keys()].filter((other) => other !== id));
-  await vi.waitFor(async () => expect(ageIn(await scrape())).toBeGreaterThan(1), { timeout: 20_000 });
+  await vi.waitFor(async () => expect(ageIn(await scrape())).toBeGreaterThan(1), { timeout: patienceMs });
   expect(await scrape()).toContain('{service="mail",environment="production",state="serving"} 1');
 });
 

@@ -3,6 +3,7 @@ import http2 from 'node:http2';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import { isKept } from '../../../garbage.ts';
+import { expectWithin } from '../../../harness/wait-for.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
@@ -31,8 +32,8 @@ test('a watch over REST does not keep an event in memory that it has sent', asyn
   const watcher = await Conversation.with(server.url);
   onTestFinished(() => void watcher.hangUp());
   watcher.say('GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await expect.poll(isFreed, { timeout: 5_000 }).toBe(true);
-}, 30_000);
+  await expectWithin(5_000, () => expect(isFreed()).toBe(true));
+});
 
 test('a watch over gRPC does not keep an event in memory that it has sent', async () => {
   const fake = new FakeRegistry();
@@ -42,5 +43,5 @@ test('a watch over gRPC does not keep an event in memory that it has sent', asyn
   const session = http2.connect(`http://${server.address}`);
   onTestFinished(() => destroySession(session));
   requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
-  await expect.poll(isFreed, { timeout: 5_000 }).toBe(true);
-}, 30_000);
+  await expectWithin(5_000, () => expect(isFreed()).toBe(true));
+});

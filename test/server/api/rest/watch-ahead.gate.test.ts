@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { WatchEvent } from '../../../../src/shared/model/results.ts';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { Conversation } from '../http/conversation.ts';
 import { startInside } from '../servers.ts';
 
@@ -18,10 +18,7 @@ test.each([
     server.fake.watched = events;
     const watcher = await Conversation.with(server.url);
     watcher.say(`GET /v1/watch?from=${from} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
-    await waitFor(() => watcher.heard.includes('event: synced') || undefined, {
-      timeoutMs: patienceMs,
-      what: 'the events',
-    });
+    await waitFor(() => watcher.heard.includes('event: synced') || undefined, { what: 'the events' });
     expect(hint.test(watcher.heard)).toBe(isTold);
     watcher.hangUp();
     await server.close();

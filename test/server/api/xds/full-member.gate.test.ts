@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
 import { Budget } from '../../../../src/server/api/admission/budget.ts';
+import { processPatienceMs } from '../../../harness/wait-for.ts';
 import { isLongRun } from '../../../long-run.ts';
 import { startBackend } from '../../../process/xds/backend.ts';
 import { grpcio, grpcJs } from '../../../process/xds/callers.ts';
@@ -37,7 +38,7 @@ test.for(isLongRun ? [grpcJs, grpcio] : [grpcJs])(
     writeFileSync(file, JSON.stringify({ xds_servers, node: { id: 'orders-1', locality: {} } }));
     const caller = client.start(file);
     onTestFinished(caller.close);
-    await expect.poll(() => caller.call('billing', 1), { timeout: 45_000, interval: 200 }).toEqual(['a']);
+    await expect.poll(() => caller.call('billing', 1), { timeout: processPatienceMs, interval: 200 }).toEqual(['a']);
   },
 );
 

@@ -7,7 +7,6 @@ import { finding } from '../../../../src/shared/model/advice/sentences.ts';
 import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
 import { run } from '../../../cli/command-line.ts';
 import { call } from '../../../harness/rest.ts';
-import { patienceMs } from '../../../harness/wait-for.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { envoyNode, grpcInstance, nodeWithToken, type RawXdsStream, serveXds } from './xds-client.ts';
 
@@ -31,7 +30,7 @@ async function newRegistry() {
     xds,
     findings,
     add: (...instance: Parameters<typeof grpcInstance>) => registry.register(grpcInstance(...instance)),
-    pollCodes: () => expect.poll(async () => (await findings()).map(({ code }) => code), { timeout: patienceMs }),
+    pollCodes: () => expect.poll(async () => (await findings()).map(({ code }) => code)),
     async createToken(name: string, rights: object): Promise<string> {
       const token = newToken();
       await registry.tokens.create(parseTokenRequest({ name, ...rights }), hashOf(token), 'test');

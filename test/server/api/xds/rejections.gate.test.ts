@@ -1,7 +1,6 @@
 /** The client of these tests rejects as Envoy does. `test/process/xds/envoy.long.test.ts` shows the same with the real Envoy. */
 
 import { expect, onTestFinished, test } from 'vitest';
-import { patienceMs } from '../../../harness/wait-for.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { envoyNode, grpcInstance, type RawXdsStream, serveXds, type XdsResponse } from './xds-client.ts';
 
@@ -26,7 +25,7 @@ async function newRegistry() {
   for (const name of names) await add(name, 1);
   await add('edge', 2);
   await drain(true);
-  const pollWarnings = () => expect.poll(async () => (await cluster.status()).xds_omissions, { timeout: patienceMs });
+  const pollWarnings = () => expect.poll(async () => (await cluster.status()).xds_omissions);
   return { xds, add, drain, pollWarnings };
 }
 

@@ -115,7 +115,7 @@ test('a response that stays unread counts against the budget', async () => {
   const xds = await serve({ budget });
   await setWindow(xds, 0);
   const stream = xds.open().ask('listener', namesUpTo(100));
-  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBeGreaterThan(20_000);
+  await expect.poll(() => budget.held.bytes).toBeGreaterThan(20_000);
   await setWindow(xds, 65_535);
   await stream.next();
   await expect.poll(() => budget.held.bytes).toBe(0);

@@ -109,7 +109,7 @@ test('a drained member keeps serving its streams, and ends them when it stops', 
   const { cluster, leader, id } = await threeMembers();
   const stream = (await serve(cluster.member(id))).open().ask('assignment', ['billing']);
   await stream.next();
-  await expect.poll(() => cluster.member(id).drain(true), { timeout: 10_000 }).toBeUndefined();
+  await expect.poll(() => cluster.member(id).drain(true)).toBeUndefined();
   await leader.registry.register(grpcInstance('billing', 2));
   expect(await stream.nextPorts()).toEqual({ billing: [[1, 2]] });
   await cluster.stop(id);

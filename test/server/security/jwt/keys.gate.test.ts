@@ -7,7 +7,7 @@ const keySet = { keys: [key.jwk] };
 const rule = { audience: 'manifest', claims: { sub: 'someone' } };
 
 async function problemOf(trusted: ReturnType<typeof trusting>): Promise<string | null | undefined> {
-  await expect.poll(() => trusted.state()?.problem, { timeout: 10_000 }).not.toBeNull();
+  await expect.poll(() => trusted.state()?.problem).not.toBeNull();
   return trusted.state()?.problem;
 }
 
@@ -76,9 +76,9 @@ test.each([503, 429])('the state follows an outage of the issuer with the status
   const trusted = trusting([{ ...rule, issuer: 'i', keys: await served(() => response) }]);
   const { isIssuerDown } = await trusted.identify(key.sign({ iss: 'i' }));
   response = status;
-  await expect.poll(() => isIssuerDown?.(), { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => isIssuerDown?.()).toBe(true);
   expect(trusted.state()).toMatchObject({ hasKeys: true, isDown: true, problem: expect.stringContaining(`${status}`) });
   response = keySet;
-  await expect.poll(() => isIssuerDown?.(), { timeout: 10_000 }).toBe(false);
+  await expect.poll(() => isIssuerDown?.()).toBe(false);
   expect(trusted.state()).toMatchObject({ hasKeys: true, problem: null });
 });

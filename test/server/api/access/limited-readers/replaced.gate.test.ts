@@ -12,7 +12,6 @@ import { RegionFollower } from '../../../../../src/sync/regions/region-follower.
 import { regionTransport } from '../../../../../src/sync/regions/region-transport.ts';
 import { SyncRunner } from '../../../../../src/sync/sync-runner.ts';
 import { projectDirectory, startPython } from '../../../../harness/python.ts';
-import { patienceMs } from '../../../../harness/wait-for.ts';
 import { localRegistry } from '../../../../sync/local-registry.ts';
 import { newKey, saved, trusting } from '../../../security/jwt/issuer.ts';
 import { startMemberApis } from '../member-apis.ts';
@@ -110,13 +109,13 @@ test('a program whose next token sees other instances starts over, and one whose
       // A sync asks for all environments.
       const further = name === 'a sync' && !steps[at]?.rights.read_services ? ['staging-qa'] : [];
       await expect
-        .poll(async () => new Set(await read()), { timeout: patienceMs, message: `${name} in step ${at}` })
+        .poll(async () => new Set(await read()), { message: `${name} in step ${at}` })
         .toEqual(new Set([...sees, ...further, ...fences]));
     }
     const withState = watches.mock.calls.map(([query]) => query).filter(({ from }) => from === undefined);
     if (resumes) expect(withState, `step ${at}`).toEqual([]);
   }
-}, 180_000);
+});
 
 test('a watch resumes with a renewed JWT, and starts over with a JWT whose claims give other rights', async () => {
   const [key, issuer] = [await newKey('k'), 'https://issuer.example'];

@@ -7,7 +7,6 @@ import { operations } from '../../../../../src/server/api/operations.ts';
 import { reminderOf } from '../../../../../src/shared/model/advice/findings.ts';
 import { run } from '../../../../cli/command-line.ts';
 import { freePorts } from '../../../../harness/cluster.ts';
-import { patienceMs } from '../../../../harness/wait-for.ts';
 import { adminToken, ca, startSecured, temporaryDirectory } from '../../../security/secured.ts';
 import { bearer } from '../member-apis.ts';
 import { ask, succeed } from '../nodes/hosts.ts';
@@ -101,7 +100,7 @@ test.each(['url', 'gateway'] as const)('a view at the %s follows each change of 
     }
   };
   watching().catch(() => {});
-  const shown = () => expect.poll(() => [...ids].sort(), { timeout: patienceMs });
+  const shown = () => expect.poll(() => [...ids].sort());
   const update = (rights: object) => succeed(apis.url, 'operator', ['PATCH', `/tokens/${name}`, rights]);
   await shown().toEqual(['billing-1', 'secret-1']);
 

@@ -7,6 +7,7 @@ import { HostAgent } from '../../../../../src/agent/host-agent.ts';
 import type { HostedResult } from '../../../../../src/shared/model/nodes/hosted.ts';
 import { temporaryDirectory } from '../../../../agent/forward/bench.ts';
 import { freePorts } from '../../../../harness/cluster.ts';
+import { patienceMs } from '../../../../harness/wait-for.ts';
 import { type HttpAnswer, send } from '../../http.ts';
 import { bearer, type MemberApis } from '../member-apis.ts';
 
@@ -40,7 +41,7 @@ export async function startAgent(member: string, node: string, token?: string): 
   onTestFinished(() => agent.stop());
   const isListed = async () =>
     expect((await ask(member, token, ['GET', `/health/node/${node}`])).text).toContain('passing');
-  await vi.waitFor(isListed, { timeout: 15_000, interval: 10 });
+  await vi.waitFor(isListed, { timeout: patienceMs, interval: 10 });
   return `http://127.0.0.1:${port}`;
 }
 

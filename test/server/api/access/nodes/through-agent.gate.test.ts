@@ -73,7 +73,7 @@ test('the commands of a host work with its token', async () => {
     expect((await ask(url, undefined, ['GET', `/services/${name}`])).text).toContain('"draining":true');
     await command(`drain ${target} --undo`);
   }
-}, 30_000);
+});
 
 test('a contender for a key that another node has locked gets false, and later the lock', async () => {
   const [own, other] = [await furnish(apis, true), await furnish(apis)];

@@ -28,29 +28,25 @@ afterEach(async () => {
 });
 
 // Only Linux has more than one address on loopback. Clients with the same address share their limits.
-test.runIf(process.platform === 'linux').each(attacks)(
-  'a client that %s does not affect others',
-  async (...known) => {
-    const budget = new Budget({ heldBytes: 2 ** 24 }, 1_000);
-    const testServer = await startGrpc({ budget });
-    closers.push(() => testServer.close());
-    await testServer.fake.register(validRegistration);
-    const { socket, ended } = attack(testServer.address, known);
-    closers.push(() => socket.destroy());
+test.runIf(process.platform === 'linux').each(attacks)('a client that %s does not affect others', async (...known) => {
+  const budget = new Budget({ heldBytes: 2 ** 24 }, 1_000);
+  const testServer = await startGrpc({ budget });
+  closers.push(() => testServer.close());
+  await testServer.fake.register(validRegistration);
+  const { socket, ended } = attack(testServer.address, known);
+  closers.push(() => socket.destroy());
 
-    const client = new RawClient(testServer.address);
-    closers.push(() => client.close());
-    for (let calls = 0; calls < 50; calls++) {
-      expect(await client.call('manifest.v1.Registry/GetService', { name: 'billing' }, {}, 20_000)).toHaveProperty(
-        'response',
-      );
-    }
-    // Its connection ends: for the flood, or as it uses memory for too long.
-    await ended;
-    await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(0);
-  },
-  60_000,
-);
+  const client = new RawClient(testServer.address);
+  closers.push(() => client.close());
+  for (let calls = 0; calls < 50; calls++) {
+    expect(await client.call('manifest.v1.Registry/GetService', { name: 'billing' }, {}, 20_000)).toHaveProperty(
+      'response',
+    );
+  }
+  // Its connection ends: for the flood, or as it uses memory for too long.
+  await ended;
+  await expect.poll(() => budget.held.bytes).toBe(0);
+});
 
 test('a long path is not sent back, because a few bytes can refer to it again and again', async () => {
   const testServer = await startGrpc();
@@ -102,7 +98,7 @@ test('errors that a client does not read are counted, cannot be long, and delay 
     );
     if (!isWritten) await once(socket, 'drain');
   }
-  await waitFor(() => budget.held.bytes > 1_000_000 || undefined, { timeoutMs: 20_000, what: 'unread errors' });
+  await waitFor(() => budget.held.bytes > 1_000_000 || undefined, { what: 'unread errors' });
   const giveBack = vi.fn();
   // The kernel can take more at any time, which would end the call and give the room back anyway.
   const output = vi.spyOn(ServerConnection.prototype, 'takeOutput').mockReturnValue(null);
@@ -114,9 +110,9 @@ test('errors that a client does not read are counted, cannot be long, and delay 
   });
   socket.write(frame(headers, endHeaders, 8_001, headOf('/manifest.v1.Registry/ListServices')));
   socket.write(frame(data, endStream, 8_001, Buffer.alloc(5)));
-  await expect.poll(() => giveBack, { timeout: 10_000 }).toHaveBeenCalled();
+  await expect.poll(() => giveBack).toHaveBeenCalled();
   socket.destroy();
-  await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 20_000, what: 'their end' });
+  await waitFor(() => budget.held.bytes === 0 || undefined, { what: 'their end' });
 });
 
 test.each(['Heartbeats', 'HeartbeatStream'])(
@@ -193,12 +189,12 @@ test('all output that waits for a client is counted, and is sent when the client
   await expect.poll(() => heldMemory.bytes).toBeGreaterThan(0);
   const pings = Buffer.concat(Array(9_000).fill(frame(frameType.ping, 0, 0, Buffer.alloc(8))));
   socket.push(pings);
-  await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBeGreaterThan(pings.length);
+  await expect.poll(() => heldMemory.bytes).toBeGreaterThan(pings.length);
   const readMore = () => {
     read();
     return sentBytes > pings.length && heldMemory.bytes === 0;
   };
-  await expect.poll(readMore, { interval: 1, timeout: 10_000 }).toBe(true);
+  await expect.poll(readMore, { interval: 1 }).toBe(true);
 });
 
 test('the headers of a rejected call are counted until its client reads the status', async () => {
@@ -219,10 +215,10 @@ test('the headers of a rejected call are counted until its client reads the stat
   await expect.poll(() => socket.writableLength).toBeGreaterThan(0);
   // The status waits behind the responses to these.
   socket.push(Buffer.concat(Array(5_000).fill(frame(frameType.ping, 0, 0, Buffer.alloc(8)))));
-  await expect.poll(() => socket.readableLength === 0 && !socket.isPaused(), { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => socket.readableLength === 0 && !socket.isPaused()).toBe(true);
   const bytesBefore = heldMemory.bytes;
   const long = block({ name: 'a', value: 'x'.repeat(15_000) });
   socket.push(frame(headers, endHeaders | endStream, 1, Buffer.concat([healthCheck, long])));
-  await expect.poll(() => isRejected, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => isRejected).toBe(true);
   expect(heldMemory.bytes - bytesBefore).toBeGreaterThan(15_000);
 });
