@@ -8,7 +8,7 @@ import { v8Flags } from './test/harness/v8-flags.ts';
 import { patienceMs, processPatienceMs } from './test/harness/wait-for.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { renamedEnvironments } from './test/renamed-environments.ts';
-import { background, isolated } from './test/suites.ts';
+import { background, isolated, underLoad } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
@@ -92,7 +92,12 @@ function optionsOf(mode: string) {
         projects: [
           project('unit', { ...builtOptions, maxWorkers }, [gateTests], [withProcesses, ...isolated, ...background]),
           isolatedProject(isolated, { maxWorkers }),
-          project('process', afterOthers, ['test/{process,ui}/**/*.gate.test.ts'], background),
+          project('process', afterOthers, ['test/{process,ui}/**/*.gate.test.ts'], [...background, ...underLoad]),
+          project(
+            'load',
+            { ...processOptions, globalSetup: [], maxWorkers: 1, sequence: { groupOrder: 2 } },
+            underLoad,
+          ),
         ],
       };
     }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { testsOfGuarantees } from './guarantees.ts';
 import { allMutations } from './mutations/lists/all.ts';
-import { background, isolated } from './suites.ts';
+import { background, isolated, underLoad } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
@@ -36,7 +36,7 @@ test('the name of each test file has a known suite', () => {
 });
 
 test('the lists name files that the gate runs', () => {
-  const files = [...isolated, ...background];
+  const files = [...isolated, ...background, ...underLoad];
   expect(files.filter((file) => !isInGate(file))).toEqual([]);
 });
 

@@ -42,3 +42,12 @@ export const background: readonly string[] = [
   'test/simulation/simulation.gate.test.ts',
   'test/projections/views/verdict/histories.gate.test.ts',
 ];
+
+/**
+ * The clients of these tests send requests as fast as they can, until enough has happened. Beside other tests they would
+ * take the cores from those, and need several times as long themselves. So the gate runs them last, one at a time.
+ */
+export const underLoad: readonly string[] = [
+  'test/process/cluster/faults.gate.test.ts',
+  'test/process/released-packages/rolling-upgrade.gate.test.ts',
+];

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { patienceMs, waitFor } from '../harness/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { clientNames, Driver, type Task } from './drivers.ts';
 import {
   event,
@@ -26,9 +26,9 @@ const patientSeconds = 50;
 
 const empty = { status: 200, body: [], headers: { 'x-total-count': '0' } };
 const until = <T>(what: string, look: () => T | undefined | false): Promise<T> =>
-  waitFor(() => look() || undefined, { timeoutMs: patienceMs, what });
+  waitFor(() => look() || undefined, { what });
 
-describe.each(clientNames)('the %s client', { timeout: 4 * patienceMs }, (name) => {
+describe.each(clientNames)('the %s client', (name) => {
   const begin = async (
     task: Task,
     count: number,

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { patienceMs, waitFor } from '../harness/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /**
  * What a client is asked to do. Each program under `drivers/` understands these and prints one JSON value per line:
@@ -70,7 +70,6 @@ export class Driver {
   /** Waits for a line that meets the condition. */
   async prints(what: string, isIt: (line: unknown) => boolean = () => true): Promise<unknown> {
     return waitFor(() => this.lines.find(isIt) as object | undefined, {
-      timeoutMs: patienceMs,
       what: `${what}; it printed ${JSON.stringify(this.lines)} ${this.errors.join('\n')}`,
     });
   }
@@ -78,6 +77,6 @@ export class Driver {
   /** Asks it to stop as a service manager does, and waits. */
   async stop(): Promise<void> {
     if (!this.#hasEnded) this.#child.kill('SIGTERM');
-    await waitFor(() => this.#hasEnded || undefined, { timeoutMs: patienceMs, what: 'the client to end' });
+    await waitFor(() => this.#hasEnded || undefined, { what: 'the client to end' });
   }
 }

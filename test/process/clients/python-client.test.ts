@@ -1,9 +1,6 @@
 import { onTestFinished, test } from 'vitest';
-import { patientRequests, startCluster } from '../../harness/cluster.ts';
+import { startCluster } from '../../harness/cluster.ts';
 import { runPython } from '../../harness/python.ts';
-
-/** Most instances of these tests get no heartbeats, and must stay up however long a test takes. */
-const patientMembers = { ...patientRequests, MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
 
 /** This limit is for dozens of tests together, each of which has its own limits. */
 const timeoutMs = 600_000;
@@ -16,7 +13,7 @@ test(
   'the Python client writes through one member, reads through the others, is probed, learns causes, locks and leads',
   options,
   async () => {
-    const cluster = await startCluster({ env: patientMembers });
+    const cluster = await startCluster();
     onTestFinished(() => cluster.stop());
     const env = { MANIFEST_TEST_URLS: cluster.urls.join(',') };
     await runLiveTests(['test_live', 'test_live_checks', 'test_live_causes'], env);
@@ -30,7 +27,7 @@ test(
   options,
   async () => {
     const token = 'a-token-for-this-test';
-    const cluster = await startCluster({ nodes: 1, env: { ...patientMembers, MANIFEST_AUTH_TOKEN: token } });
+    const cluster = await startCluster({ nodes: 1, env: { MANIFEST_AUTH_TOKEN: token } });
     onTestFinished(() => cluster.stop());
     await cluster.kill(0, 'SIGTERM');
     cluster.startMember(0);

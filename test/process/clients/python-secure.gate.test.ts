@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clusterServiceName } from '../../../src/shared/grpc-messages/protocol.ts';
-import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from '../../harness/cluster.ts';
+import { type Cluster, clusterSecret, fastProgram, startCluster } from '../../harness/cluster.ts';
 import { hasModules, python, runPython } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 
@@ -19,7 +19,7 @@ const printed = (...command: string[]) =>
   });
 
 beforeAll(async () => {
-  cluster = await startCluster({ manual: true, env: { MANIFEST_SECURE: 'true', ...patientRequests } });
+  cluster = await startCluster({ manual: true, env: { MANIFEST_SECURE: 'true' } });
   for (const i of cluster.members.keys()) cluster.startMember(i);
   caFile = join(cluster.directory, 'ca.pem');
   writeFileSync(caFile, printed('ca'));
@@ -27,7 +27,7 @@ beforeAll(async () => {
   for (const url of cluster.urls) {
     await waitFor(async () => (await fetch(`${url}/readyz`)).ok || undefined, { timeoutMs: 90_000, what: url });
   }
-}, 120_000);
+});
 afterAll(() => cluster?.stop());
 
 test.skipIf(!hasModules('grpc'))('grpcio works with the CA and a token', () => {

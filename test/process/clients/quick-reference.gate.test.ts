@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Cluster, patientRequests, startCluster } from '../../harness/cluster.ts';
+import { type Cluster, startCluster } from '../../harness/cluster.ts';
 import { projectDirectory, runPython, startPython } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 const file = 'test/process/quick-reference/run.py';
 
@@ -52,12 +52,7 @@ beforeAll(async () => {
   cluster = await startCluster({
     nodes: 2,
     ...(hasDocument && { basePort: 8500 }),
-    env: {
-      ...patientRequests,
-      MANIFEST_TTL_MIN: '0.5',
-      MANIFEST_UNHEALTHY_AFTER: '600',
-      MANIFEST_REMOVE_AFTER: '1200',
-    },
+    env: { MANIFEST_TTL_MIN: '0.5' },
   });
   if (!hasDocument) return;
   runner = startPython([file, 'each', ...cluster.urls], env);
@@ -88,7 +83,7 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
   async (signal) => {
     const [first = '', second = ''] = cluster?.urls ?? [];
     const listed = async (name: string) => (await call(second, 'GET', `/v1/services?service=${name}`)).body;
-    await waitFor(async () => (await listed('manifest'))[0], { timeoutMs: patienceMs, what: 'the members' });
+    await waitFor(async () => (await listed('manifest'))[0], { what: 'the members' });
     const service = startPython(['test/process/clients/plain-service.py', first], { PYTHONPATH: 'clients/python/src' });
     service.stderr.pipe(process.stderr);
     const ended = once(service, 'exit');
@@ -101,7 +96,7 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
     expect(record).toMatchObject({ id: line?.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });
     const isRenewed = async () =>
       (await listed('plain-service'))[0].last_heartbeat > record.last_heartbeat || undefined;
-    await waitFor(isRenewed, { timeoutMs: patienceMs, what: 'a heartbeat' });
+    await waitFor(isRenewed, { what: 'a heartbeat' });
     service.kill(signal);
     expect(await ended).toEqual([0, null]);
     expect(await listed('plain-service')).toEqual([]);

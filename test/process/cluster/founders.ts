@@ -6,7 +6,7 @@ import { waitFor } from '../../harness/wait-for.ts';
 
 /** Starts a cluster for this test, and returns it with functions that take the index of a member. */
 export async function startFounders(options?: Parameters<typeof startCluster>[0]) {
-  const cluster = await startCluster({ ...options, env: { ...defaultRequestLimits, ...options.env } });
+  const cluster = await startCluster({ ...options, env: { ...defaultRequestLimits, ...options?.env } });
   onTestFinished(() => cluster.stop());
 
   const member = (i: number) => {

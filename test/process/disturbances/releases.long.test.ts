@@ -44,7 +44,7 @@ describe.skipIf(isMissing(httpLibraries, howToInstallPackages))(
 
     beforeAll(async () => {
       contenders = await buildContenders(process.env.DISTURBANCE_CANDIDATE);
-      cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+      cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, env: patientRequests });
     }, 300_000);
 
     afterAll(async () => {

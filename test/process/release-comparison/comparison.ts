@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 import { buildPackage } from '../released-packages/packages.ts';
 import { type Difference, differencesOf, fieldsOf, fits, type Pattern } from './differences.ts';
 import { listedDifferences } from './listed-differences.ts';
@@ -56,7 +56,7 @@ export class Comparison {
   async send<Result>(step: Step<Result>): Promise<Result> {
     const { title, isRead } = step;
     // After the first fault, the test fails anyway, and need not wait for further reports.
-    const untilMs = performance.now() + (isRead && this.#faults.size === 0 ? patienceMs : 0);
+    const untilMs = performance.now() + (isRead && this.#faults.size === 0 ? processPatienceMs : 0);
     for (;;) {
       const responses = await Promise.all([step.send(this.sides[0]), step.send(this.sides[1])]);
       const [released, built] = this.sides.map((side, at) => masked(responses[at], side));

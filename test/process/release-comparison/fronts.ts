@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { noInstallation } from '../no-installation.ts';
 import { startProgram, temporaryDirectory } from '../programs/program.ts';
 import { programOf } from '../released-packages/packages.ts';
@@ -18,7 +18,7 @@ async function waitForRead(side: Side, path: string): Promise<void> {
     const { status, body } = await http(`GET ${path}`).send(side);
     return (status === 200 && body) || undefined;
   };
-  await waitFor(read, { timeoutMs: patienceMs, everyMs: 100, what: `${path} at ${side.entrance.url}` });
+  await waitFor(read, { everyMs: 100, what: `${path} at ${side.entrance.url}` });
 }
 
 /** The gateway gets the requests of HTTP and xDS. It serves neither gRPC nor DNS, so those still go to the member. */
@@ -34,7 +34,7 @@ export async function startGateway(side: Side): Promise<Side> {
     await once(session, 'connect');
     return session;
   };
-  const xds = await waitFor(connectXds, { timeoutMs: patienceMs, what: "the gateway's port for xDS" });
+  const xds = await waitFor(connectXds, { what: "the gateway's port for xDS" });
   return { ...side, entrance: { ...entrance, xds } };
 }
 

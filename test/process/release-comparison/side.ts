@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { Agent } from 'undici';
 import { onTestFinished } from 'vitest';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { destroySession } from '../../server/http2/destroy-session.ts';
 import { type Entrance, sendHttp } from '../../visibility/channels.ts';
 import { noInstallation } from '../no-installation.ts';
@@ -33,13 +33,6 @@ export interface Side {
   readonly chosen: Map<string, string | number>;
 }
 
-/** No heartbeat is due and no lease ends during a test, unless its registration asks for that. */
-const longLeases = {
-  MANIFEST_HEARTBEAT_INTERVAL: '200',
-  MANIFEST_UNHEALTHY_AFTER: '600',
-  MANIFEST_REMOVE_AFTER: '1200',
-};
-
 /** The options of a member that requires TLS and a token. */
 export const secured = { MANIFEST_SECURE: 'true', MANIFEST_ANONYMOUS: 'none', MANIFEST_DNS_ALLOW: '127.0.0.0/8' };
 
@@ -54,8 +47,8 @@ export function connect(url: string, ca?: string): http2.ClientHttp2Session {
 export async function startSide(root: string, options: Readonly<Record<string, string>>): Promise<Side> {
   const [dns = 0, front = 0, frontXds = 0, frontDns = 0, service = 0] = await freePorts(5);
   const env = {
-    ...patientRequests,
-    ...longLeases,
+    // No heartbeat is due during a test, unless its registration asks for that.
+    MANIFEST_HEARTBEAT_INTERVAL: '200',
     MANIFEST_ANONYMOUS: 'read',
     MANIFEST_DNS_PORT: `${dns}`,
     ...options,
@@ -93,7 +86,6 @@ async function saveCa(root: string, url: string, directory: string): Promise<str
 async function originOf(entrance: Entrance): Promise<Side['origin']> {
   const get = (path: string) => sendHttp(entrance, adminToken, { method: 'GET', path });
   const { revision } = await waitFor(async () => (await get('/v1/services/manifest/instances')).body[0], {
-    timeoutMs: patienceMs,
     what: 'the member to list itself',
   });
   return { revision, index: Number((await get('/v1/health/state/any')).headers['x-consul-index']) };

@@ -2,13 +2,14 @@
 
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import { latestReleasedVersion } from '../../harness/released-programs.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 import { type Difference, fits, type Pattern } from './differences.ts';
 
 const areTexts = ({ released, built }: Difference): boolean =>
   typeof released === 'string' && typeof built === 'string';
 
-const areClose = ({ released, built }: Difference): boolean => Math.abs(Number(released) - Number(built)) < patienceMs;
+const areClose = ({ released, built }: Difference): boolean =>
+  Math.abs(Number(released) - Number(built)) < processPatienceMs;
 
 const ofMembers = /GET \/(cluster|health)$|Cluster\/(Status|Health)$|^command status|\/operator\/|cluster_status/;
 

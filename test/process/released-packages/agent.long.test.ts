@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { call } from '../../harness/rest.ts';
@@ -24,7 +24,7 @@ const releasesWithAgent = releasesFrom(10);
 async function startHost(commit: string, member: 'old' | 'new') {
   const old = await buildPackage(commit);
   const [http, dns] = await freePorts(2);
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+  const cluster = await Cluster.start({ nodes: 1, manual: true });
   onTestFinished(() => cluster.stop());
   cluster.startMember(0, {}, member === 'old' ? programOf(old) : undefined);
   await cluster.ready();

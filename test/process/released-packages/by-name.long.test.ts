@@ -54,7 +54,12 @@ const testEachEntry = test.skipIf(isMissing(httpLibraries, howToInstallPackages)
 
 testEachEntry('services at %s call each other, and all members get their reports', async (entry, members) => {
   const old = await buildPackage(latestRelease);
-  const cluster = await Cluster.start({ nodes: members.length, manual: true, env: patientRequests });
+  const cluster = await Cluster.start({
+    hasDefaultTimers: true,
+    nodes: members.length,
+    manual: true,
+    env: patientRequests,
+  });
   onTestFinished(() => cluster.stop());
   for (const [i, release] of members.entries())
     cluster.startMember(i, {}, release === 'old' ? programOf(old) : undefined);

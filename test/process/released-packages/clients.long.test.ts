@@ -16,7 +16,7 @@ let old: string;
 beforeAll(async () => {
   old = await buildPackage(latestRelease);
   // The command lines send no heartbeats, and can take minutes on a busy machine.
-  cluster = await Cluster.start({ nodes: 1, env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
+  cluster = await Cluster.start({ nodes: 1 });
 }, 300_000);
 afterAll(() => cluster?.stop());
 

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { call, type RestAnswer, registration } from '../../harness/rest.ts';
 import { noInstallation } from '../no-installation.ts';
 import { startProgram } from '../programs/program.ts';
@@ -33,7 +33,7 @@ async function startAgent(root: string, cwd: string, env: NodeJS.ProcessEnv): Pr
 
 /** Starts the region `abroad` and a sync that copies it, and returns the URL of that region. */
 async function startSync(root: string, cwd: string, env: NodeJS.ProcessEnv): Promise<string> {
-  const ofRegion = { ...patientRequests, MANIFEST_DATACENTER: 'abroad', MANIFEST_CLUSTER_ID: 'abroad' };
+  const ofRegion = { MANIFEST_DATACENTER: 'abroad', MANIFEST_CLUSTER_ID: 'abroad' };
   const abroad = await Cluster.start({ nodes: 1, env: ofRegion, program: programOf(root) });
   onTestFinished(() => abroad.stop());
   const words = ['sync', 'manifest', abroad.url(0), '--source', 'abroad', '--token-file', 'sync.token'];

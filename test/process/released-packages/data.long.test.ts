@@ -24,7 +24,7 @@ test.each(builds)('the data and the backup that the build of %s writes open', as
   // That build had neither a cluster secret nor backups.
   const isFirst = build === 'format 5';
   const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20' };
-  const cluster = await Cluster.start({ manual: true, env });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, manual: true, env });
   onTestFinished(() => cluster.stop());
   const members = [...cluster.members.keys()];
   for (const i of members)
@@ -60,7 +60,7 @@ test.each(builds)('the data and the backup that the build of %s writes open', as
 
 test('the released command line reads the state of the latest feature level, and saves a whole backup of it', async () => {
   const old = await buildPackage(latestRelease);
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
   const at = (name: string) => join(cluster.directory, name);
   const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
@@ -99,7 +99,12 @@ test.runIf(latestLevel > latestReleasedLevel)(
   'after the level has risen, the latest release refuses the data, and returns with the backup from before',
   async () => {
     const old = await buildPackage(latestRelease);
-    const cluster = await Cluster.start({ nodes: 1, program: programOf(old), env: patientRequests });
+    const cluster = await Cluster.start({
+      hasDefaultTimers: true,
+      nodes: 1,
+      program: programOf(old),
+      env: patientRequests,
+    });
     onTestFinished(() => cluster.stop());
     const at = (name: string) => join(cluster.directory, name);
     const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };

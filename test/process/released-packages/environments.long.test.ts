@@ -10,7 +10,7 @@ import type { Environment } from '../../../src/shared/replicated/records.ts';
 import { askDns } from '../../agent/forward/bench.ts';
 import { preview, registrationOf } from '../../boundary/history.ts';
 import { type Caller, chosenAmong, ServiceModel } from '../../boundary/model.ts';
-import { Cluster, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { latestRelease } from '../../harness/released-programs.ts';
 import { call } from '../../harness/rest.ts';
@@ -127,7 +127,7 @@ async function openLookups(old: string, cluster: Cluster, dnsPorts: readonly num
 
 test('each lookup gives the result of the model while the members are upgraded', { timeout: 600_000 }, async () => {
   const old = await buildPackage(latestRelease);
-  const cluster = await Cluster.start({ manual: true, env: patientRequests });
+  const cluster = await Cluster.start({ manual: true });
   onTestFinished(() => cluster.stop());
   const dnsPorts = await freePorts(cluster.members.length);
   const start = (i: number, program?: string) =>

@@ -102,7 +102,7 @@ async function causeSnapshots(cluster: Cluster): Promise<void> {
 test('100,000 instances, all writes, a lock and a watch outlast an upgrade', { timeout: 1_800_000 }, async () => {
   const old = await buildPackage(latestRelease);
   const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_BYTES: String(8 * 2 ** 20) };
-  const cluster = await Cluster.start({ manual: true, env });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, manual: true, env });
   onTestFinished(() => cluster.stop());
   const members = [...cluster.members.keys()];
   for (const i of members) cluster.startMember(i, {}, programOf(old));

@@ -12,7 +12,7 @@ import type * as Rest from '../../../src/client/index.ts';
 import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { version } from '../../../src/shared/base/runtime/version.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { latestRelease, latestReleasedLevel } from '../../harness/released-programs.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';
@@ -43,7 +43,6 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
 export async function upgradeMemberByMember(mode: 'plain' | 'secure'): Promise<void> {
   const old = await buildPackage(latestRelease);
   const env = {
-    ...patientRequests,
     MANIFEST_SECURE: String(mode === 'secure'),
     MANIFEST_DNS_ALLOW: '127.0.0.0/8',
     // Each release must also start from a snapshot that the other one has written.

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { bundle } from '../../../scripts/bundle.ts';
-import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, fastProgram } from '../../harness/cluster.ts';
 import { buildRelease, latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
 
@@ -12,7 +12,7 @@ test("today's drain does the same at the members of the latest release", async (
   expectStopAndRepair(fastProgram(), await buildRelease(latestRelease, bundle)));
 
 async function expectStopAndRepair(program: string, member: string): Promise<void> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program: member });
+  const cluster = await Cluster.start({ nodes: 1, program: member });
   onTestFinished(() => cluster.stop());
   const url = cluster.url(0);
   const fields = { interfaces: { CLI: 'web' }, metadata: { min_up: 1 }, permanent: true };

@@ -118,7 +118,7 @@ function routesOf(document: { readonly paths: object }): string[] {
 }
 
 async function routesAndMetrics(root: string): Promise<string[]> {
-  const cluster = await Cluster.start({ nodes: 1, program: programOf(root) });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, program: programOf(root) });
   try {
     const get = async (path: string) => (await call(cluster.url(0), 'GET', path)).body;
     return [...routesOf(await get('/v1/openapi.json')), ...metricsOf(root, await get('/v1/metrics'))];

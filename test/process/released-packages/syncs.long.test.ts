@@ -22,7 +22,7 @@ const oldProgram = async (): Promise<string> => programOf(await buildPackage(lat
 
 async function startRegion(name: string, program?: string): Promise<string> {
   const env = { ...patientRequests, MANIFEST_DATACENTER: name, MANIFEST_CLUSTER_ID: name };
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1, manual: true, env });
   onTestFinished(() => cluster.stop());
   cluster.startMember(0, {}, program);
   await cluster.ready();

@@ -7,7 +7,7 @@ import { backUpDirectory, readBackupFile, saveBackup, withFile } from '../../../
 import { restoringState } from '../../../src/projections/roster/projected-state.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
-import { Cluster, clusterSecret, fastProgram, patientRequests } from '../../harness/cluster.ts';
+import { Cluster, clusterSecret, fastProgram } from '../../harness/cluster.ts';
 import { tolerateGuardedErrors } from '../../harness/invariants.ts';
 import { decodeCapture } from '../../harness/machine-driver.ts';
 import { contentOf, negativeRosterArchive } from '../../harness/released-data.ts';
@@ -24,7 +24,7 @@ const run = (...parameters: readonly string[]) =>
   });
 
 async function unpack(): Promise<Cluster> {
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: { ...patientRequests, MANIFEST_PEERS: '' } });
+  const cluster = await Cluster.start({ nodes: 1, manual: true, env: { MANIFEST_PEERS: '' } });
   onTestFinished(() => cluster.stop());
   onTestFinished(tolerateGuardedErrors());
   execFileSync('tar', ['-xzf', negativeRosterArchive, '--no-same-owner', '-C', cluster.directory]);

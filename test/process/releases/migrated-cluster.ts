@@ -1,12 +1,12 @@
 import { expect, onTestFinished } from 'vitest';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { contentOf } from '../../harness/released-data.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { type Expected, type Scenario, unpackOldData } from '../../state/migration/old-data.ts';
 
 /** The cluster gets the options of the old release, which had no cluster secret. */
 export async function clusterWith(scenario: Scenario): Promise<readonly [Cluster, Expected]> {
-  const env = { ...patientRequests, MANIFEST_STORAGE: 'level', MANIFEST_CLUSTER_SECRET: '' };
+  const env = { MANIFEST_STORAGE: 'level', MANIFEST_CLUSTER_SECRET: '' };
   const cluster = await Cluster.start({ nodes: scenario === 'one' ? 1 : 3, manual: true, env });
   onTestFinished(() => cluster.stop());
   return [cluster, unpackOldData(scenario, cluster.directory)];

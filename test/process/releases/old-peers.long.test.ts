@@ -6,16 +6,16 @@ import { timeLimit } from '../../background/time-limit.ts';
 import { Cluster, fastProgram, patientRequests } from '../../harness/cluster.ts';
 import { buildRelease, commitOfLevel } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 
-const patiently = { timeout: patienceMs, interval: 250 };
+const patiently = { timeout: processPatienceMs, interval: 250 };
 const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
 
 test('one new member in a running cluster of 0.8.0 changes nothing there, and says why it does not join', {
   timeout: timeLimit(300_000),
 }, async () => {
   const released = await buildRelease(commitOfLevel[15], bundle);
-  const cluster = await Cluster.start({ manual: true });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, manual: true });
   onTestFinished(() => cluster.stop());
   for (const member of cluster.members.keys()) cluster.startMember(member, {}, released);
   await cluster.ready();
@@ -55,7 +55,7 @@ test('a cluster of 0.8.0 reaches this build through 0.9.0, member by member', {
   timeout: timeLimit(300_000),
 }, async () => {
   const programs = [await buildRelease(commitOfLevel[15], bundle), await buildRelease(commitOfLevel[16], bundle)];
-  const cluster = await Cluster.start({ program: programs[0], env: patientRequests });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, program: programs[0], env: patientRequests });
   onTestFinished(() => cluster.stop());
   const ids: string[] = [];
   const registerAt = async (member: number): Promise<void> => {

@@ -68,7 +68,6 @@ async function unpack(archive: string) {
       expect((await call(cluster.url(0), 'GET', `/v1/services/${name}/one`)).body).toMatchObject({ draining: true });
     }
     await waitFor(async () => (await cluster.status(0)).feature_level === latestLevel || undefined, {
-      timeoutMs: 60_000,
       what: 'the latest feature level',
     });
   };

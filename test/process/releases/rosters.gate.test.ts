@@ -3,13 +3,13 @@ import { bundle } from '../../../scripts/bundle.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
 import { timeLimit } from '../../background/time-limit.ts';
-import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 import { buildRelease, latestRelease } from '../../harness/released-programs.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { patienceMs } from '../../harness/wait-for.ts';
+import { processPatienceMs } from '../../harness/wait-for.ts';
 
 const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
-const patiently = { timeout: patienceMs, interval: 250 };
+const patiently = { timeout: processPatienceMs, interval: 250 };
 
 /** No catalog shows these facts, so a member has them only from its rosters. */
 const remembered = {
@@ -47,12 +47,12 @@ test('the rosters of the latest release outlast a rolling upgrade, and the membe
   timeout: timeLimit(300_000),
 }, async () => {
   const released = await buildRelease(latestRelease, bundle);
-  const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '5' };
+  const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '5' };
   const cluster = await Cluster.start({ env, manual: true });
   onTestFinished(() => cluster.stop());
   for (const member of cluster.members.keys()) cluster.startMember(member, {}, released);
   await cluster.ready();
-  const client = new ManifestClient(cluster.urls, { timeoutMs: patienceMs, retries: 10 });
+  const client = new ManifestClient(cluster.urls, { timeoutMs: processPatienceMs, retries: 10 });
   onTestFinished(() => client.close());
 
   const expectAtAll = async (verdicts: Readonly<Record<string, object>>) => {

@@ -32,7 +32,7 @@ const until = (what: string, look: () => Promise<boolean>) =>
 test('a cluster under load is upgraded member by member, and can go back until the feature level rises', async () => {
   // Members that return need a snapshot, which can come from the other release.
   const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' };
-  const cluster = await Cluster.start({ env });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, env });
   onTestFinished(() => cluster.stop());
   const next = await buildNextRelease(join(cluster.directory, 'next'));
   const client = new ManifestClient(cluster.urls);

@@ -7,7 +7,7 @@ import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import type { Cause, Explanation } from '../../../src/shared/model/causes/explanation.ts';
 import { Cluster, clusterSecret, fastProgram, patientRequests } from '../../harness/cluster.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { processPatienceMs, waitFor } from '../../harness/wait-for.ts';
 
 const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
 
@@ -62,7 +62,10 @@ test('names the cause of six incidents, even after a later restart of all member
       reports += text;
     });
     // A member can list the instance before the wrapper has the response. A crash in that time counts as an early one.
-    await waitFor(() => reports.includes(`registered ${name}/a`) || undefined, { timeoutMs: patienceMs, what: name });
+    await waitFor(() => reports.includes(`registered ${name}/a`) || undefined, {
+      timeoutMs: processPatienceMs,
+      what: name,
+    });
     wrapper.stdin.end();
     await once(wrapper, 'exit');
   };

@@ -40,7 +40,7 @@ async function prepareService(trial: Trial, kind: ServerKind): Promise<(restart:
 }
 
 async function restartRegistry(shared: Trial): Promise<CountsByVariant> {
-  const cluster = await Cluster.start({ nodes: 1 });
+  const cluster = await Cluster.start({ hasDefaultTimers: true, nodes: 1 });
   shared.hooks.onTestFinished(() => cluster.stop());
   const trial = { ...shared, registry: cluster.url(0) };
   const services = {

@@ -70,7 +70,12 @@ async function restartAll(trial: Trial, variant: Variant): Promise<Counts> {
 }
 
 async function restartInParallel(shared: Trial): Promise<CountsByVariant> {
-  const cluster = await Cluster.start({ nodes: 1, env: patientRequests, program: programOf(shared.contender.root) });
+  const cluster = await Cluster.start({
+    hasDefaultTimers: true,
+    nodes: 1,
+    env: patientRequests,
+    program: programOf(shared.contender.root),
+  });
   shared.hooks.onTestFinished(() => cluster.stop());
   const trial = { ...shared, registry: cluster.url(0) };
   return runVariants(Object.keys(services) as Variant[], (variant) => restartAll(trial, variant));

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { type Language, startClientProgram } from '../drivers.ts';
 import { adminToken, type Side } from '../side.ts';
 import { http, type Step } from '../steps.ts';
@@ -46,7 +46,7 @@ async function liveOnce({ language, variables }: ServedProgram, side: Side): Pro
   const until = <Found extends string | true | object>(
     what: string,
     look: () => Promise<Found | undefined>,
-  ): Promise<Found> => waitFor(look, { timeoutMs: patienceMs, what });
+  ): Promise<Found> => waitFor(look, { what });
 
   const instance = await until('the instance', async () => (child.exitCode === null ? findInstance() : 'ended'));
   if (instance === 'ended') throw new Error(`The service of ${side.root} has ended: ${await errors}`);

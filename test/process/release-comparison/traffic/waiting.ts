@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import { patienceMs, waitFor } from '../../../harness/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import type { Answer } from '../../../visibility/channels.ts';
 import { openXds } from '../../../visibility/routes.ts';
 import { Watch, type WatchPlan } from '../../../visibility/watches.ts';
@@ -94,7 +94,7 @@ function readUntil(path: string, isReached: (answer: Answer) => boolean): Step {
     const answer = await step.send(side);
     return isReached(answer) ? answer : undefined;
   };
-  return { ...step, send: (side) => waitFor(() => look(side), { timeoutMs: patienceMs, what: `a change of ${path}` }) };
+  return { ...step, send: (side) => waitFor(() => look(side), { what: `a change of ${path}` }) };
 }
 
 /** The member probes a server of this test, and lets an instance expire. Each change ends before the next one begins. */

@@ -5,6 +5,7 @@ import { memoryOf, registrationFromJson } from '../../../../src/shared/replicate
 import { encodeCommand } from '../../../../src/state/registry/commands.ts';
 import { heapUsed } from '../../../garbage.ts';
 import { captureOf, MachineDriver, registration, stateOf } from '../../../harness/machine-driver.ts';
+import { isLongRun } from '../../../long-run.ts';
 
 const numbered = (count: number, name: string) => Array.from({ length: count }, (_, i) => `${name}-${i}`);
 
@@ -67,7 +68,7 @@ function heapPerEstimate(registrationOf: (i: number) => Registration): number {
 }
 
 // A member that restores a snapshot has two states. It ran out of memory within the quota.
-test.each<[string, (service: number) => Metadata]>([
+test.runIf(isLongRun).each<[string, (service: number) => Metadata]>([
   ['dependencies of their own', (service) => ({ dependencies: ofLength(256, 256 * service) })],
   ['dependencies that two of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 1)) })],
   ['dependencies that many of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 7)) })],
@@ -79,7 +80,7 @@ const newNames = (count: number, first: number) =>
   Object.fromEntries(ofLength(count, first).map((name) => [`k${name}`, {}]));
 
 // Such records took more than twice their estimate.
-test.each<[string, (instance: number) => Metadata]>([
+test.runIf(isLongRun).each<[string, (instance: number) => Metadata]>([
   ['120 names', (instance) => newNames(120, 120 * instance)],
   [
     'objects with 8 names',
