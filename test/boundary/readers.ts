@@ -15,7 +15,6 @@ import { call } from '../harness/rest.ts';
 import { decode, queryOf } from '../server/api/dns/dns-member.ts';
 import { connectAgent } from '../server/api/mcp/agent.ts';
 import { RawXdsStream } from '../server/api/xds/xds-client.ts';
-import { destroySession } from '../server/http2/destroy-session.ts';
 import type { Caller, Choice } from './model.ts';
 import type { Site } from './site.ts';
 
@@ -96,7 +95,7 @@ async function* assignments(address: string, name: string, headers: Headers): As
       yield resources[name]?.filter(({ priority }) => priority === 0) ?? [];
     }
   } finally {
-    destroySession(session);
+    session.destroy();
   }
 }
 

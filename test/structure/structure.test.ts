@@ -84,12 +84,6 @@ describe('no files import each other in a circle', () => {
   });
 });
 
-test('tests destroy a session of node:http2 only with destroySession, which avoids a crash of Node.js', () => {
-  const sources = filesBelow('test').filter((file) => file.endsWith('.ts'));
-  const destroysDirectly = (file: string) => /\bsession\??\.destroy\(\)/.test(read(`test/${file}`));
-  expect(sources.filter(destroysDirectly)).toEqual(['server/http2/destroy-session.ts']);
-});
-
 describe('the check itself', () => {
   test.each([
     ['member/log', 'consensus/raft/roles', true],

@@ -5,7 +5,6 @@ import { phrase, timeOf } from '../../src/shared/base/text/phrases.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { RawXdsStream } from '../server/api/xds/xds-client.ts';
-import { destroySession } from '../server/http2/destroy-session.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 
@@ -41,7 +40,7 @@ describeInBrowser('what the web UI knows about a service', () => {
     ]);
     const agent = '<b>orders-1</b>';
     const session = connect(`http://${registry.grpcAddress}`).on('error', () => {});
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     await once(new RawXdsStream(session, { id: agent }).ask('assignment', ['billing']).stream, 'response');
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.getByText('xds:///billing').waitFor();

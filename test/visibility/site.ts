@@ -14,7 +14,6 @@ import type { Probes } from '../../src/shared/model/checks/probes.ts';
 import { directoryWith } from '../agent/config/directories.ts';
 import { freePorts } from '../harness/cluster.ts';
 import { apisOf, startMember } from '../server/api/dns/dns-member.ts';
-import { destroySession } from '../server/http2/destroy-session.ts';
 import { inSeconds, newKey, saved, trusting } from '../server/security/jwt/issuer.ts';
 import { type Answer, type Entrance, type HttpRequest, sendHttp } from './channels.ts';
 import { region } from './history.ts';
@@ -126,9 +125,7 @@ export async function startSite({ rights, hasJwt, flags, probe }: SitePlan): Pro
     http2.connect(`http://${host}:${grpcPort}`),
     http2.connect(`http://${host}:${xdsPort}`),
   ];
-  onTestFinished(
-    async () => void (await Promise.all([dispatcher.destroy(), destroySession(toMember), destroySession(toGateway)])),
-  );
+  onTestFinished(async () => void (await Promise.all([dispatcher.destroy(), toMember.destroy(), toGateway.destroy()])));
   const hasNoRights = rights.every((each) => Object.keys(each).length === 0);
   return {
     member: { ...direct, grpc: toMember, xds: toMember, dnsPort: hasNoRights ? dnsPort : undefined },

@@ -9,7 +9,6 @@ import { ManifestClient, type ServiceDefinition } from '../../../src/client/inde
 import { refusalHeader, serviceHeader } from '../../../src/shared/model/served-as.ts';
 import { servedAsKey } from '../../../src/shared/replicated/drains/served-mark.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { destroySession } from '../../server/http2/destroy-session.ts';
 import { useIdleClock } from '../idle-clock.ts';
 
 useIdleClock();
@@ -136,7 +135,7 @@ test('Fastify and the compatibility API of HTTP/2 refuse, too', async () => {
   expect(await text(session.request({ [serviceHeader]: 'billing/production' }))).toMatch(/^(?!.*manifest).*:path/);
   const [headers] = await once(session.request({ ':method': 'POST', [serviceHeader]: 'stock' }).resume(), 'response');
   expect(headers).toMatchObject({ ':status': 421, [refusalHeader]: 'stock' });
-  await destroySession(session);
+  session.destroy();
 });
 
 test('a server whose requests serve cannot see has no mark, not even a copied one', async () => {

@@ -12,7 +12,6 @@ import { Cluster, defaultRequestLimits, freePorts } from '../../harness/cluster.
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { destroySession } from '../../server/http2/destroy-session.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 
@@ -63,7 +62,7 @@ function grpcStatusAt(url: string, ca?: string): Promise<string> {
   // While the proxy finds no member ready, it responds by itself, and without trailers.
   const look = async () => {
     const session = connect(url, { ca });
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const stream = session.request({ ...headers, te: 'trailers' });
     stream.resume().end(Buffer.alloc(5));
     const [trailers] = await Promise.race([once(stream, 'trailers'), once(stream, 'close')]);

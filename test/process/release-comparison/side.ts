@@ -7,7 +7,6 @@ import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { destroySession } from '../../server/http2/destroy-session.ts';
 import { type Entrance, sendHttp } from '../../visibility/channels.ts';
 import { noInstallation } from '../no-installation.ts';
 import { commandOf, programOf } from '../released-packages/packages.ts';
@@ -39,7 +38,7 @@ export const secured = { MANIFEST_SECURE: 'true', MANIFEST_ANONYMOUS: 'none', MA
 /** Opens a session of HTTP/2, which lasts until the test ends. */
 export function connect(url: string, ca?: string): http2.ClientHttp2Session {
   const session = http2.connect(url, { ca });
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   return session;
 }
 

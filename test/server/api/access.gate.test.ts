@@ -11,7 +11,6 @@ import { type Operation, operations } from '../../../src/server/api/operations.t
 import type { ApiEndpoint } from '../../../src/server/api/rest/contract/endpoint.ts';
 import * as writeEndpoints from '../../../src/server/api/rest/contract/write-operations.ts';
 import { andThen } from '../../../src/shared/base/eventually.ts';
-import { destroySession } from '../http2/destroy-session.ts';
 import { endpoints as allEndpoints, methods as allMethods, messageFor, pathOf } from './all-operations.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import type { FakeRegistry } from './fake-registry.ts';
@@ -173,7 +172,7 @@ test.each(methods)('the tokens that are accepted by $path', async ({ id, path, o
   const testServer = await startGrpc(guarded);
   const session = http2.connect(`http://${testServer.address}`);
   onTestFinished(async () => {
-    await destroySession(session);
+    session.destroy();
     return testServer.close();
   });
   await expectRight(operation, testServer.fake, async (headers) => {
@@ -231,7 +230,7 @@ describe('the service of the members', () => {
     const session = http2.connect(`http://${testServer.address}`);
     onTestFinished(async () => {
       client.close();
-      await destroySession(session);
+      session.destroy();
       return testServer.close();
     });
     await expectUnchanged(testServer.fake, async () => {

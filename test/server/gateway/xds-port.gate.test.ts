@@ -10,7 +10,6 @@ import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader
 import { serveXdsPort } from '../../../src/server/gateway/xds/xds-port.ts';
 import { run } from '../../cli/command-line.ts';
 import { RawXdsStream } from '../api/xds/xds-client.ts';
-import { destroySession } from '../http2/destroy-session.ts';
 
 const path = '/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources';
 const head = { ':status': 200, 'content-type': 'application/grpc' };
@@ -119,7 +118,7 @@ test.each(['kill', 'freeze'] as const)(
 
 test("advises ADS in the error for Envoy's own stream of endpoints", async () => {
   const session = connectHttp2(`http://127.0.0.1:${(await startGateway([await startMember()])).port}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const headers = { ':path': '/envoy.service.endpoint.v3.EndpointDiscoveryService/StreamEndpoints' };
   expect(await new RawXdsStream(session, {}, headers).end()).toMatchObject({
     code: status.UNIMPLEMENTED,
@@ -150,7 +149,7 @@ test('stops reading from the member while its client does not read, and still se
   const { open, port } = await startGateway([member]);
   // The gRPC library would read ahead into its own buffer.
   const session = connectHttp2(`http://127.0.0.1:${port}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const slow = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
   await expect.poll(() => sent).toBeGreaterThan(1);
   const other = open();

@@ -3,7 +3,6 @@ import http2, { type ClientHttp2Session } from 'node:http2';
 import { beforeEach, expect, test } from 'vitest';
 import type { FieldLine } from '../../../src/server/http2/hpack/tables.ts';
 import { seededRandom } from '../../consensus/raft/harness/random.ts';
-import { destroySession } from './destroy-session.ts';
 import { responseHead } from './peer.ts';
 import { listen } from './socket-server.ts';
 
@@ -28,7 +27,7 @@ beforeEach(async () => {
   server = await startEcho();
   session = http2.connect(server.url);
   return async () => {
-    await destroySession(session);
+    session.destroy();
     server.close();
   };
 });

@@ -10,7 +10,6 @@ import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { messageFor, methods } from '../api/all-operations.ts';
 import { decode, queryOf } from '../api/dns/dns-member.ts';
 import { requestBeside } from '../api/grpc/grpc-calls.ts';
-import { destroySession } from '../http2/destroy-session.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured } from './secured.ts';
 
 const target = { name: 'rate', id: 'rate-1' };
@@ -88,7 +87,7 @@ test.each(methods.filter(({ operation }) => operation.lane === 'heartbeat' && op
   async ({ id, path, requestSerialize }) => {
     const { catchUp } = lagWith(ofGeo);
     const session = http2.connect(`https://${member.grpc}`, { ca });
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const stream = requestBeside(session, path.slice(1), { authorization: `Bearer ${token}` });
     stream.end(withPrefix(requestSerialize(messageFor(id, target))));
     const [headers] = await once(stream, 'response');

@@ -21,7 +21,6 @@ import { waitFor } from '../../harness/wait-for.ts';
 import { claimId, endpoints, messageFor, methods, pathOf } from '../api/all-operations.ts';
 import { requestBeside } from '../api/grpc/grpc-calls.ts';
 import { nodeWithToken, RawXdsStream } from '../api/xds/xds-client.ts';
-import { destroySession } from '../http2/destroy-session.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const target = { name: 'billing', id: 'billing-1' };
@@ -233,7 +232,7 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
     stream.close();
     if (status === grpcStatus.UNAUTHENTICATED) return 'unauthorized';
     return status === grpcStatus.PERMISSION_DENIED || inBatch ? 'forbidden' : 'allowed';
-  }).finally(() => destroySession(session));
+  }).finally(() => session.destroy());
   // The member skips the leases of other environments without an error, as test/server/api/access/environments.gate.test.ts shows.
   const skipped = operation === operations.extendLeases && { 'of another environment': 'allowed' };
   expect(outcomes).toEqual({ ...expected[operation.right], ...skipped });
@@ -248,7 +247,7 @@ test.each(['header', 'node'])('xDS with the token in the %s', async (place) => {
     xds.stream.end();
     const { code, responses } = await xds.end();
     return responses > 0 ? 'allowed' : code === grpcStatus.UNAUTHENTICATED ? 'unauthorized' : 'forbidden';
-  }).finally(() => destroySession(session));
+  }).finally(() => session.destroy());
   expect(outcomes).toEqual(ofReads);
 });
 

@@ -10,7 +10,6 @@ import { hashOf, newToken } from '../../../src/server/api/access/secrets.ts';
 import { withPrefix } from '../../../src/server/api/grpc/protocol/message-reader.ts';
 import { useIdleClock } from '../../client/idle-clock.ts';
 import { definitionOf, requestBeside } from '../api/grpc/grpc-calls.ts';
-import { destroySession } from '../http2/destroy-session.ts';
 import { adminToken, ask, ca, instanceOf, open, type Secured, startSecured } from './secured.ts';
 
 // A client that takes its member for slow checks it, and asks for a further token to do so.
@@ -97,7 +96,7 @@ test('a deleted token ends its watches, streams and long polls, and those of oth
   const token = await member.create('watcher', { write: ['watched'] });
   const { revision } = await member.member.registry.register(instanceOf('watched'));
   const session = http2.connect(`https://${member.grpc}`, { ca });
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const begin = async (method: string, message: object) => {
     const { path, requestSerialize, requestStream } = definitionOf(`manifest.v1.Registry/${method}`);
     const stream = requestBeside(session, path.slice(1), { authorization: `Bearer ${token}` });

@@ -6,7 +6,6 @@ import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
 import { messageOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import type { ServedOptions } from '../../../../src/shared/model/service.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import type { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside } from '../servers.ts';
@@ -48,7 +47,7 @@ async function deafSession() {
     .connect(`http://${server.address}`, { settings: { initialWindowSize: 0 } })
     .on('error', () => {});
   onTestFinished(async () => {
-    await destroySession(session);
+    session.destroy();
     return server.close();
   });
   await once(session, 'localSettings');

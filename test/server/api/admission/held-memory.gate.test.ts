@@ -8,7 +8,6 @@ import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { connectionLimit } from '../../../../src/server/api/admission/connection-limit.ts';
 import { HeldMemory } from '../../../../src/server/api/admission/held-memory.ts';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { send } from '../http.ts';
@@ -45,7 +44,7 @@ async function deafSession(address: string, localAddress = '127.0.0.1') {
     createConnection: () => net.connect({ host, port: Number(port), localAddress }),
   });
   session.on('error', () => {});
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   await once(session, 'localSettings');
   return session;
 }
@@ -149,7 +148,7 @@ describe('a gRPC client that does not read', () => {
     const emptyHeartbeats = withPrefix(Buffer.from('0a00'.repeat(1_000), 'hex'));
     requestBeside(session, `manifest.v1.Registry/${method}`, {}).end(emptyHeartbeats);
     await until(() => budget.held.bytes > 50_000, 'the response');
-    await destroySession(session);
+    session.destroy();
     await until(() => budget.held.bytes === 0, 'the end of the response');
   });
 

@@ -7,7 +7,6 @@ import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-rea
 import type { ServedOptions } from '../../../../src/shared/model/service.ts';
 import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
 import { expectWithin } from '../../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { definitionOf, requestBeside } from '../grpc/grpc-calls.ts';
 import { startGrpc, startInside, type TestServerSettings } from '../servers.ts';
 import { holdLane } from '../slow-iterations.ts';
@@ -86,7 +85,7 @@ async function start(protocol: string, settings: TestServerSettings = {}) {
   await fake.register(registration);
   fake.listBytes = 100_000;
   const session = 'address' in server ? http2.connect(`http://${server.address}`).on('error', () => {}) : null;
-  onTestFinished(() => (session ? destroySession(session) : undefined));
+  onTestFinished(() => session?.destroy());
   const send = (name: Name, missingBytes = 0, headers = {}) =>
     session
       ? overGrpc(session, name, missingBytes, headers)
@@ -269,7 +268,7 @@ test.each(['manifest.v1.Registry/HeartbeatStream', 'grpc.health.v1.Health/Watch'
     stream[method.endsWith('Watch') ? 'end' : 'write'](Buffer.alloc(5));
     await once(stream, 'response');
     await expectInUse(method.endsWith('Watch') ? 'monitoring' : 'heartbeat');
-    if (session) await destroySession(session);
+    session?.destroy();
     await expectInUse();
   },
 );

@@ -5,7 +5,6 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { ServerCall } from '../../../../src/server/api/grpc/protocol/server-call.ts';
 import type { ServedOptions } from '../../../../src/shared/model/service.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { type GrpcTestServer, type RestTestServer, startGrpc, startInside } from '../servers.ts';
 import { holdLane, slowIterations } from '../slow-iterations.ts';
@@ -44,7 +43,7 @@ const post = (path: string, body: object) =>
 function watch() {
   const session = http2.connect(`http://${grpc.address}`).on('error', () => {});
   const stream = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
-  return once(stream, 'response').finally(() => destroySession(session));
+  return once(stream, 'response').finally(() => session.destroy());
 }
 
 test.each([
@@ -112,7 +111,7 @@ test('calls with the same deadline end in different turns', async () => {
   });
   onTestFinished(() => statuses.mockRestore());
   const session = http2.connect(`http://${grpc.address}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const endSlowIterations = slowIterations(() => {
     ended = 0;
   });

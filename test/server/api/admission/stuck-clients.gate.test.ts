@@ -7,7 +7,6 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
@@ -133,7 +132,7 @@ test('a watch over gRPC ends when its client does not read', async () => {
   closers.push(() => testServer.close());
   const session = http2.connect(`http://${testServer.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await expect.poll(() => ended.mock.calls.length).toBe(1);
 });
@@ -147,7 +146,7 @@ test('a watch over gRPC that is never read is reset, and the other calls of its 
   fake.onWatchEnd = () => void setImmediate().then(passTimeout);
   const session = http2.connect(`http://${testServer.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   const watch = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await expect.poll(() => watch.closed).toBe(true);
   expect(session.closed || session.destroyed).toBe(false);
@@ -160,7 +159,7 @@ test('a client that sends reflection requests and reads no response is cut off',
   closers.push(() => testServer.close());
   const session = http2.connect(`http://${testServer.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   const stream = requestBeside(session, reflectionPath, {});
   for (let i = 0; i < 100; i++) stream.write(listServices);
   await expect.poll(() => session.closed).toBe(true);
@@ -171,7 +170,7 @@ test('a client may leave its reflection call open after a response, as grpcurl d
   const testServer = await startGrpc({ budget });
   closers.push(() => testServer.close());
   const session = http2.connect(`http://${testServer.address}`);
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   // Several: the first one loads reflection, so its message is read in a later turn.
   for (let i = 0; i < 10; i++) {
     const stream = requestBeside(session, reflectionPath, {});
@@ -186,7 +185,7 @@ test('a client gets all responses to the reflection requests that it sends at on
   const testServer = await startGrpc();
   closers.push(() => testServer.close());
   const session = http2.connect(`http://${testServer.address}`);
-  closers.push(() => destroySession(session));
+  closers.push(() => session.destroy());
   const stream = requestBeside(session, reflectionPath, {});
   stream.end(Buffer.concat(Array(100).fill(listServices)));
   const received = Buffer.concat(await stream.toArray()).toString('latin1');

@@ -3,7 +3,6 @@ import http2 from 'node:http2';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { expectWithin } from '../../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { startGrpc } from '../servers.ts';
 import { requestBeside } from './grpc-calls.ts';
@@ -23,7 +22,7 @@ test('a watch that is cancelled while its next event is prepared ends at once', 
   const server = await startGrpc({}, fake);
   onTestFinished(() => server.close());
   const session = http2.connect(`http://${server.address}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const call = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await expect.poll(() => watch).toHaveBeenCalled();
   call.close(http2.constants.NGHTTP2_CANCEL);

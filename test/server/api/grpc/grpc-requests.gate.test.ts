@@ -4,7 +4,6 @@ import { status } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { startGrpc } from '../servers.ts';
 import { definitionOf, requestBeside } from './grpc-calls.ts';
 
@@ -16,7 +15,7 @@ async function start() {
   const server = await startGrpc();
   const session = http2.connect(`http://${server.address}`);
   onTestFinished(async () => {
-    await destroySession(session);
+    session.destroy();
     return server.close();
   });
   return async (path: string, fields: Record<string, string>, content: Buffer): Promise<IncomingHttpHeaders> =>

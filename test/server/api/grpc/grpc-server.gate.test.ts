@@ -6,7 +6,6 @@ import { Budget } from '../../../../src/server/api/admission/budget.ts';
 import { errorTable } from '../../../../src/server/api/error-table.ts';
 import { serviceOf } from '../../../../src/shared/grpc-messages/protocol.ts';
 import { RegistryError } from '../../../../src/shared/replicated/errors.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { Conversation } from '../http/conversation.ts';
 import { type GrpcTestServer, startGrpc, type TestServerSettings } from '../servers.ts';
@@ -449,7 +448,7 @@ async function headersOfAnswers(
     }
     return answers;
   } finally {
-    await destroySession(session);
+    session.destroy();
   }
 }
 

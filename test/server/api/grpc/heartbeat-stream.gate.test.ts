@@ -10,7 +10,6 @@ import { MessageReader, withPrefix } from '../../../../src/server/api/grpc/proto
 import { processScheduler } from '../../../../src/shared/base/runtime/scheduler.ts';
 import { PausableProxy } from '../../../consensus/transport/tcp.ts';
 import { waitFor } from '../../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { type GrpcTestServer, startGrpc, type TestServerSettings } from '../servers.ts';
 import { definitionOf, metadataOf, RawClient, requestBeside } from './grpc-calls.ts';
@@ -64,7 +63,7 @@ describe('a stream of heartbeats', () => {
     const ids = Array.from({ length: 21 }, (_, position) => `nobody-${position}`);
     const messages = ids.map((id) => withPrefix(requestSerialize({ instances: [{ name: 'billing', id }] })));
     const session = http2.connect(`http://${server.address}`);
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
     const letGo = server.fake.hold();
     stream.end(Buffer.concat(messages));
@@ -89,7 +88,7 @@ describe('a stream of heartbeats', () => {
     await register();
     const { path, requestSerialize } = definitionOf(`${registry}/HeartbeatStream`);
     const session = http2.connect(`http://${server.address}`);
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
     const letGo = server.fake.hold();
     // One call takes at most 256 messages, so the others stay in the stream.
@@ -112,7 +111,7 @@ describe('a stream of heartbeats', () => {
     const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
     const messages = batches.map((instances) => withPrefix(requestSerialize({ instances })));
     const session = http2.connect(`http://${server.address}`);
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const counted = { renewed: 0, failed: 0 };
     vi.spyOn(server.metrics, 'heartbeatsServed').mockImplementation((renewed, failed) => {
       counted.renewed += renewed;
@@ -236,7 +235,7 @@ describe('a stream of heartbeats', () => {
     const [answer] = await once(request, 'response');
     expect(answer).toMatchObject({ 'grpc-status': String(grpcStatus.DEADLINE_EXCEEDED) });
     expect(await untilEnded(1)).toEqual({ DEADLINE_EXCEEDED: 1 });
-    await destroySession(session);
+    session.destroy();
   });
 
   test('holds no batch that it has answered while it waits for the next', async () => {

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { hasModules, howToInstallPackages, python } from '../../../harness/python.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { requestBeside } from './grpc-calls.ts';
 
 /** A call of the service in `grpc-reference.ts`. */
@@ -49,7 +48,7 @@ const nodeHttp2: OtherClient = {
   start(address) {
     const session = http2.connect(`http://${address}`);
     return {
-      close: () => destroySession(session),
+      close: () => session.destroy(),
       async call(call) {
         const stream = requestBeside(session, `test.Service/${call.method}`, deadlineOf(call));
         const outcome = { code: Number.NaN, content: '' };

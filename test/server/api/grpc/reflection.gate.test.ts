@@ -6,7 +6,6 @@ import { describeFiles } from '../../../../src/server/api/grpc/file-descriptors.
 import { ServerCall } from '../../../../src/server/api/grpc/protocol/server-call.ts';
 import { reflectionServices } from '../../../../src/server/api/grpc/reflection.ts';
 import { schema } from '../../../../src/shared/grpc-messages/schema.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { startGrpc } from '../servers.ts';
 import { slowIterations } from '../slow-iterations.ts';
 import { requestBeside } from './grpc-calls.ts';
@@ -37,7 +36,7 @@ test.each([
   const sent = vi.spyOn(ServerCall.prototype, 'send');
   onTestFinished(async () => {
     sent.mockRestore();
-    await destroySession(session);
+    session.destroy();
     return server.close();
   });
   let before = 0;

@@ -4,7 +4,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { WatchEvent } from '../../../../src/shared/model/results.ts';
 import { isKept } from '../../../garbage.ts';
 import { expectWithin } from '../../../harness/wait-for.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
 import { Conversation } from '../http/conversation.ts';
@@ -41,7 +40,7 @@ test('a watch over gRPC does not keep an event in memory that it has sent', asyn
   const server = await startGrpc({}, fake);
   onTestFinished(() => server.close());
   const session = http2.connect(`http://${server.address}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await expectWithin(5_000, () => expect(isFreed()).toBe(true));
 });

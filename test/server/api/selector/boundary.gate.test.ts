@@ -5,7 +5,6 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceRecord } from '../../../../src/shared/replicated/records.ts';
 import { TestRegions } from '../../../../src/testing/test-regions.ts';
 import { call } from '../../../harness/rest.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { bearer, type MemberApis, startMemberApis } from '../access/member-apis.ts';
 import { decode, queryOf, startMember } from '../dns/dns-member.ts';
 import { connectAgent } from '../mcp/agent.ts';
@@ -74,7 +73,7 @@ async function expectEverywhere(service: string, headers: Headers, numbers: read
   for (const name of [`${service}.service.manifest`, `${service}.query.manifest`])
     for (const type of ['A', 'SRV']) expect(await askDns(apis.url, name, headers, type), name).toEqual(numbers);
   const session = connect(`http://${apis.grpcAddress}`);
-  onTestFinished(() => destroySession(session));
+  onTestFinished(() => session.destroy());
   const { resources } = await new RawXdsStream(session, {}, headers).ask('assignment', [service]).next();
   expect(numbersIn(resources), 'xDS').toEqual(numbers);
   const { ask } = await connectAgent(`${apis.gateway}/mcp`, undefined, headers);
@@ -250,7 +249,7 @@ test("an outage of a peer region's production moves no calls to its staging", as
     for (const name of ['remote.query.manifest', 'remote.service.ap.manifest'])
       expect(await askDns(apis.url, name, headers), name).toEqual(numbers);
     const session = connect(`http://${apis.grpcAddress}`);
-    onTestFinished(() => destroySession(session));
+    onTestFinished(() => session.destroy());
     const { resources } = await new RawXdsStream(session, {}, headers).ask('assignment', ['remote']).next();
     expect(numbersIn(resources), 'xDS').toEqual(numbers);
   }

@@ -6,7 +6,6 @@ import type { ApiOptions } from '../../../../src/server/api/api-options.ts';
 import { withPrefix } from '../../../../src/server/api/grpc/protocol/message-reader.ts';
 import { firstRequestMs, maxNames } from '../../../../src/server/api/xds/stream.ts';
 import { parseTokenRequest } from '../../../../src/shared/replicated/validation/token-request.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, nodeWithToken, serveXds } from './xds-client.ts';
 
@@ -91,7 +90,7 @@ test('a change is encoded once for all streams', async () => {
   await add('popular', 1);
   for (const stream of streams) expect(await stream.nextPorts()).toEqual({ popular: [[1]] });
   expect([await xds.metric('xds_encodings_total'), await xds.metric('xds_streams')]).toEqual([2, 200]);
-  await destroySession(xds.session);
+  xds.session.destroy();
   await expect.poll(() => xds.metric('xds_streams')).toBe(0);
 });
 
@@ -249,6 +248,6 @@ test('a member that stops ends its streams at once', async () => {
     code: status.UNAVAILABLE,
     message: expect.stringMatching(/This member is stopping/),
   });
-  await destroySession(xds.session);
+  xds.session.destroy();
   await closed;
 });

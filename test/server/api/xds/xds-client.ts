@@ -10,7 +10,6 @@ import { PrometheusMetrics } from '../../../../src/server/api/metrics/metrics.ts
 import { resourceTypes } from '../../../../src/server/api/xds/messages.ts';
 import { readOptions } from '../../../../src/server/config/options.ts';
 import { compatOf } from '../../../../src/server/serve-member.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 
 const schema = new protobuf.Root().loadSync('proto/internal/xds.proto', { keepCase: true });
 const typeOf = (name: string) => schema.lookupType(`manifest.xds.${name}`);
@@ -163,7 +162,7 @@ export async function serveXds(member: Member, more: Partial<ApiOptions> = {}) {
       return Number(line?.split(' ')[1]);
     },
     async close(): Promise<void> {
-      await destroySession(session);
+      session.destroy();
       await server.close(0);
     },
   };

@@ -12,7 +12,6 @@ import { frameFlag, frameType } from '../../../../../src/server/http2/frames.ts'
 import type { ServedOptions } from '../../../../../src/shared/model/service.ts';
 import { RegistryError } from '../../../../../src/shared/replicated/errors.ts';
 import { waitFor } from '../../../../harness/wait-for.ts';
-import { destroySession } from '../../../http2/destroy-session.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
 import { validRegistration } from '../../bad-input-cases.ts';
 import { startGrpc } from '../../servers.ts';
@@ -86,7 +85,7 @@ test('errors that a client does not read are counted, cannot be long, and delay 
   const socket = net.connect(Number(port), host).on('error', () => {});
   closers.push(
     () => testServer.close(),
-    () => destroySession(session),
+    () => session.destroy(),
     () => socket.destroy(),
   );
   const long = requestBeside(session, 'grpc.health.v1.Health/Check', {}).end(checkOf(10_000));
@@ -122,7 +121,7 @@ test.each(['Heartbeats', 'HeartbeatStream'])(
     const session = http2.connect(`http://${testServer.address}`);
     closers.push(
       () => testServer.close(),
-      () => destroySession(session),
+      () => session.destroy(),
     );
     // None of them can be decoded.
     const instances = Buffer.alloc(900_000, Buffer.from([0x0a, 1, 7]));
@@ -161,7 +160,7 @@ test('a request is rejected if a part of another message follows its message', a
   const session = http2.connect(`http://${testServer.address}`);
   closers.push(
     () => testServer.close(),
-    () => destroySession(session),
+    () => session.destroy(),
   );
   const stream = requestBeside(session, 'manifest.v1.Registry/ListServices', {});
   stream.end(Buffer.concat([Buffer.alloc(5), Buffer.from([0, 0, 0, 0, 9, 1])]));
