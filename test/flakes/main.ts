@@ -86,7 +86,7 @@ function main(): number | Promise<number> {
     console.log(help);
     return exitCodes.noFailure;
   } catch (error) {
-    console.error(`${(error as Error).message} See --help.`);
+    console.error(`${(error as Error).message}\nSee --help.`);
     return exitCodes.badInput;
   }
 }
