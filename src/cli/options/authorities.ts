@@ -6,5 +6,7 @@ import { clientAuthorities } from '../../consensus/transport/tls/client-certific
  * have a certificate from another CA.
  */
 export function authoritiesWith(secrets: readonly string[]): string {
-  return [clientAuthorities(secrets), ...getCACertificates('default')].join('\n');
+  // With `--use-openssl-ca`, the default list lacks the bundled CAs.
+  const usual = new Set([...getCACertificates('bundled'), ...getCACertificates('default')]);
+  return [clientAuthorities(secrets), ...usual].join('\n');
 }
