@@ -19,11 +19,11 @@ const longTests = 'test/**/*.long.test.ts';
 const allTests = 'test/**/*.test.ts';
 const withProcesses = 'test/{process,ui}/**/*.test.ts';
 
-/**
- * Tests wait for about half of their time. With more workers, they would miss real timeouts, and their idle members would
- * take CPU time for longer. `test/harness/cluster.ts` has ports for 24 workers.
- */
+/** Tests in one process wait for about half of their time. `test/harness/cluster.ts` has ports for 24 workers. */
 const workers = (more: number) => Math.min(2 * availableParallelism() + more, 20);
+
+/** So many files with real processes or a browser run at once. `docs/internals/testing.md` has the measurement. */
+const processWorkers = Math.min(availableParallelism() + 1, 20);
 
 /** A larger heap saves a tenth of a worker's CPU time, and costs it 250 MB. */
 const largerHeap = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--initial-old-space-size=512'];
@@ -71,7 +71,7 @@ const reporters = ['default', new SlowestFiles()];
  * Playwright and the chaos tests use `AsyncLocalStorage`, which slows every later promise of their worker. So the tests
  * with processes get new workers, after the others have run.
  */
-const afterOthers = { ...processOptions, sequence: { groupOrder: 1 } };
+const afterOthers = { ...processOptions, maxWorkers: processWorkers, sequence: { groupOrder: 1 } };
 
 /** The long runs have few projects: Vitest ends a worker when the next file belongs to another one. */
 function optionsOf(mode: string) {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { Cluster, fastProgram, freePorts } from '../../harness/cluster.ts';
+import { Cluster, defaultLeases, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
@@ -22,7 +22,7 @@ const settingsOfSpring = /```yaml\n(.*?)```/s.exec(page)?.[1] ?? '';
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 1 });
+  cluster = await Cluster.start({ nodes: 1, env: defaultLeases });
 });
 afterAll(() => cluster?.stop());
 
