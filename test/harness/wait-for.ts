@@ -1,3 +1,5 @@
+import { eventLoopUtilization } from 'node:perf_hooks';
+
 /**
  * How long a test waits for a condition in its own process. It is shorter than the 30 s after which a member marks a
  * silent instance or closes a stuck connection, so that those timers cannot make a condition true.
@@ -45,7 +47,7 @@ export async function waitFor<T extends true | string | number | object | null>(
  * The limit must be shorter than that timer. It omits the time in which this process computes or waits for a core.
  */
 export async function expectWithin(limitMs: number, check: () => unknown): Promise<void> {
-  const idleMs = () => performance.eventLoopUtilization().idle;
+  const idleMs = () => eventLoopUtilization().idle;
   const untilMs = idleMs() + limitMs;
   for (;;) {
     try {
