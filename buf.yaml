@@ -12,4 +12,6 @@ lint:
 # Compares with test/proto/released.binpb: the files of the latest release. Update it only with a release:
 #   npx buf build --exclude-source-info -o test/proto/released.binpb
 breaking:
-  use: [FILE]
+  use: [FILE, FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED, FIELD_NO_DELETE_UNLESS_NAME_RESERVED]
+  # Released stubs still work without a field whose number and name are reserved.
+  except: [FIELD_NO_DELETE]

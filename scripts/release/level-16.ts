@@ -1,6 +1,6 @@
 /**
- * This file writes the data that feature level 16 adds. It uses its own member, because it restores backups and causes a mass
- * silence. The capability `crossingCalls` stores nothing.
+ * This file writes the data that feature level 16 adds. It uses its own member, because it restores backups. The
+ * capability `crossingCalls` stores nothing.
  */
 
 import { rmSync } from 'node:fs';
@@ -31,7 +31,6 @@ export function writeLevelSixteen(target: string): Promise<void> {
       await writeClaims(member, prefix);
       await writeServiceMinimums(member, prefix);
       await writeChecks(member, prefix);
-      await writeMassSilence(member, prefix);
       await writeLateHeartbeat(member, prefix);
     }
     member.saveBackup('backup.snapshot');
@@ -120,17 +119,6 @@ async function writeChecks(member: SingleMember, prefix: string): Promise<void> 
   const ping = { id: 'ping', name: 'Ping', notes: '', kind: 'h2ping', status: 'passing', output: '', of_node: false };
   const service = { Name: `hosted-ping-${prefix}`, Port: 19_499 };
   await hostService(member, nodeOf('c', prefix), { service, checks: [ping] });
-}
-
-/** Five hosts send one heartbeat each, and then fall silent together. */
-async function writeMassSilence({ client }: SingleMember, prefix: string): Promise<void> {
-  const name = `silent-${prefix}`;
-  const ids = ['1', '2', '3', '4', '5'];
-  const ttl = { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 3_600 };
-  for (const id of ids)
-    await client.register(registration(name, id, { ttl, interfaces: { REST: `http://192.0.2.${id}:80` } }));
-  for (const id of ids) await client.heartbeat({ name, id });
-  await until('the grace', async () => (await client.list({ services: [name] })).every(({ in_grace }) => in_grace));
 }
 
 /** A node reboots, and its agent misses a heartbeat during the proof. */

@@ -19,8 +19,8 @@ async function expectPassing(url: string, service: string, count: number): Promi
 }
 
 /**
- * Keeps a host alive for 40 s. Without such hosts, the deaths in the other loads would be a mass silence, in which nothing
- * expires.
+ * Keeps a host alive for 40 s. Without such hosts, the deaths in the other loads would be a mass silence, in which the
+ * members keep last addresses and probed instances.
  */
 export async function livingHosts({ member }: World): Promise<void> {
   const { id, version, ttl } = newInstance();

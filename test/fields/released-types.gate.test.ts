@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { projectDirectory, runPython } from '../harness/python.ts';
-import { checkOut, latestRelease } from '../harness/released-programs.ts';
+import { checkOut, latestRelease, removedFields } from '../harness/released-programs.ts';
 
 let released: string;
 beforeAll(async () => {
@@ -35,7 +35,7 @@ function findErrors(checker: string, parameters: readonly string[], cwd: string)
 const readable = `type Readable<T> = T extends string
   ? string extends T ? string : 'enumeration'
   : T extends readonly (infer Entry)[] ? Readable<Entry>[]
-  : T extends object ? { [K in keyof T]-?: [Readable<T[K]>] }
+  : T extends object ? { [K in keyof T as Exclude<K, ${removedFields.map((name) => `'${name}'`).join(' | ') || 'never'}>]-?: [Readable<T[K]>] }
   : T;`;
 
 test('a TypeScript program of the latest release compiles', async () => {
@@ -78,7 +78,7 @@ const hasMypy = spawnSync('mypy', ['--version']).status === 0;
 
 test('a Python program of the latest release passes mypy', { skip: !hasMypy }, async () => {
   const environment = { PYTHONPATH: join(released, 'clients/python/src') };
-  const program = await runPython(['test/fields/released_types.py'], environment);
+  const program = await runPython(['test/fields/released_types.py', ...removedFields], environment);
   expect(program).toContain("Takes[str]().take(value['verdict']['state'])");
   const file = join(released, 'program.py');
   writeFileSync(file, program);

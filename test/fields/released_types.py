@@ -1,10 +1,11 @@
 """Prints a program that uses each type of the importable client, for ``released-types.gate.test.ts``.
 
 The program imports each public name, reads each field with its declared type, and constructs each ``TypedDict`` once with
-all its fields and once with only the required ones.
+all its fields and once with only the required ones. The arguments name the fields that the program leaves out.
 """
 
 import re
+import sys
 from collections.abc import Iterator
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints
 
@@ -28,6 +29,10 @@ def is_record(kind: Any) -> bool:
     return hasattr(kind, "__required_keys__")
 
 
+def fields_of(record: Any) -> dict[str, Any]:
+    return {name: kind for name, kind in get_type_hints(record).items() if name not in sys.argv[1:]}
+
+
 def has_record(kind: Any) -> bool:
     return is_record(kind) or (get_origin(kind) in (Union, list, dict) and any(map(has_record, get_args(kind))))
 
@@ -41,7 +46,7 @@ def read(expression: str, kind: Any) -> Iterator[str]:
     if is_record(kind):
         if kind.__name__ in client.__all__:
             yield f"Takes[{kind.__name__}]().take({expression})"
-        for name, each in get_type_hints(kind).items():
+        for name, each in fields_of(kind).items():
             yield from read(f"{expression}[{name!r}]", each)
     elif get_origin(kind) is Literal:
         # A later release can add values.
@@ -56,7 +61,7 @@ def read(expression: str, kind: Any) -> Iterator[str]:
 
 def construct(kind: Any, is_whole: bool) -> str:
     if is_record(kind):
-        fields = {name: each for name, each in get_type_hints(kind).items() if is_whole or name in kind.__required_keys__}
+        fields = {name: each for name, each in fields_of(kind).items() if is_whole or name in kind.__required_keys__}
         return "{" + ", ".join(f"{name!r}: {construct(each, is_whole)}" for name, each in fields.items()) + "}"
     if not has_record(kind):
         return f"cast({spell(kind)}, object())"

@@ -30,6 +30,9 @@ export const latestReleasedVersion = '0.9.0';
 export const latestReleasedLevel = 16;
 export const latestRelease = commitOfLevel[latestReleasedLevel];
 
+/** The fields of the latest release that this build has removed on purpose. The changelog has the step for each of them. */
+export const removedFields: readonly string[] = ['in_grace'];
+
 /** A feature level can change until its release, so its data is needed only when the project has that release's version. */
 export const newestArchive =
   version === latestReleasedVersion

@@ -40,21 +40,13 @@ export class ReportedRecords {
   }
 
   /** The kept records need no update, because each group replaces the same fields. */
-  #changesIn({
-    name,
-    status,
-    presumed,
-    in_grace,
-    ids,
-    revisions,
-    last_heartbeats_ms,
-  }: StatusGroup): ChangeEvent[] | null {
+  #changesIn({ name, status, presumed, ids, revisions, last_heartbeats_ms }: StatusGroup): ChangeEvent[] | null {
     const events: ChangeEvent[] = [];
     const { records, claims } = this.#services.get(name) ?? {};
     for (const [at, id] of ids.entries()) {
       const [before, revision, heartbeatMs] = [records?.get(id), revisions[at], last_heartbeats_ms[at]];
       if (!before || revision === undefined || heartbeatMs === undefined) return null;
-      const { presumed: _, in_grace: _mark, claims: _outdated, ...kept } = before;
+      const { presumed: _, claims: _outdated, ...kept } = before;
       const last_heartbeat = new Date(heartbeatMs).toISOString();
       const record = {
         ...kept,
@@ -62,7 +54,6 @@ export class ReportedRecords {
         last_heartbeat,
         revision,
         ...(presumed && { presumed }),
-        ...(in_grace && { in_grace }),
         ...(claims && { claims }),
         changed,
       };

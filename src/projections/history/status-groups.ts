@@ -1,5 +1,5 @@
 import type { StatusGroupEvent } from '../../shared/model/queries/grouped-watch.ts';
-import { isInGrace, shownPresumption } from '../../shared/replicated/conditions.ts';
+import { shownPresumption } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
@@ -30,8 +30,7 @@ export function statusGroupAt(next: NextEvents, first: number, filter: InstanceF
   if (ids.length < 2) return null;
   const revisions = next.revisions.slice(first, first + ids.length);
   const shown = shownPresumption(opening);
-  const marks = { ...(shown && { presumed: shown }), ...(isInGrace(opening) && { in_grace: true }) };
-  const group = { name, status, ...marks, ids, revisions, last_heartbeats_ms };
+  const group = { name, status, ...(shown && { presumed: shown }), ids, revisions, last_heartbeats_ms };
   return { type: 'statuses', revision: revisions.at(-1) ?? 0, group };
 }
 

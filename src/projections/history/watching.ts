@@ -1,7 +1,7 @@
 import { memoize } from '../../shared/base/memoize.ts';
 import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
 import type { ChangeEvent, WatchedRecord } from '../../shared/model/results.ts';
-import { isInGrace, isInMaintenance, shownPresumption } from '../../shared/replicated/conditions.ts';
+import { isInMaintenance, shownPresumption } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader, MetadataHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { inService, type Maintenance } from '../../shared/replicated/maintenance.ts';
@@ -153,7 +153,6 @@ function differs(field: ShownField, instance: Instance, previous: Instance): boo
   // A change of the status implies what becomes of the presumption.
   if (field === 'presumed')
     return instance.status === previous.status && shownPresumption(instance) !== shownPresumption(previous);
-  if (field === 'in_grace') return instance.status === previous.status && isInGrace(instance) !== isInGrace(previous);
   if (field === 'maintenance') return isInMaintenance(instance) !== isInMaintenance(previous);
   if (field === 'warning') return instance.registration.reported?.warning !== previous.registration.reported?.warning;
   if (field === 'checks') {

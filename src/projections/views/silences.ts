@@ -6,12 +6,10 @@ import { leadingNames } from '../../shared/base/top-n.ts';
 import { lastingSilenceIn } from '../../shared/model/causes/disturbances.ts';
 import type { Silence } from '../../shared/model/overview.ts';
 import type { ClusterEvent } from '../../shared/replicated/causes/cluster-events.ts';
-import { isTakenAsUp } from '../../shared/replicated/conditions.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
-import { isNodeInstance, silentSince } from '../../shared/replicated/nodes/nodes.ts';
+import { silentSince } from '../../shared/replicated/nodes/nodes.ts';
 import { nodesIn } from '../../state/registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { isSpared } from '../../state/registry/presumptions.ts';
 import { lastFailedCheckOf, unhealthySince } from '../roster/failures.ts';
 import { removalOf } from './service-past.ts';
 import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
@@ -23,9 +21,6 @@ import { listOf } from './why/sentences.ts';
 
 /** A large registry records a mass silence up to this long after its first instance has become unhealthy. */
 const recordingMs = 15_000;
-
-const graceAdvice =
-  " If the hosts are gone for good, remove their instances or nodes. The members' option mass-silence-grace sets how long the instances keep their traffic.";
 
 const maxSilences = 10;
 const maxNames = 100;
@@ -68,26 +63,15 @@ function* findingSilent({ catalog, rosters, history, environment }: Records): Sl
   return failed;
 }
 
-function* describingMass({ catalog, environment }: Records, mass: ClusterEvent, failed: Instance[]): Sliced<Silence> {
+function* describingMass({ catalog }: Records, mass: ClusterEvent, failed: Instance[]): Sliced<Silence> {
   const { text, at } = mass;
-  const instances = [...failed];
-  for (const service of catalog.allServices()) {
-    if (slice.isOver()) yield;
-    for (const instance of service.counts.unknown > 0 ? service.instances() : []) {
-      if (slice.isOver()) yield;
-      const isCovered = covering(environment)(instance.registration.metadata.environment);
-      if (isCovered && isSpared(instance) && isTakenAsUp(instance) && !isNodeInstance(instance.registration))
-        instances.push(instance);
-    }
-  }
-  const group = yield* summarizing(instances);
+  const group = yield* summarizing(failed);
   const nodes = new Set(group.nodes);
   for (const { node, instance } of nodesIn(catalog)) {
     if (slice.isOver()) yield;
     if ((silentSince(instance) ?? 0) >= Date.parse(at) - recordingMs && isSilentSince(instance, at)) nodes.add(node);
   }
-  const advice = instances.length > failed.length ? graceAdvice : '';
-  return silenceOf(text + advice, at, { ...group, nodes });
+  return silenceOf(text, at, { ...group, nodes });
 }
 
 function* describingGroup(group: SilentGroup, nowMs: number): Sliced<Silence> {

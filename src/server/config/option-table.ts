@@ -239,7 +239,7 @@ export const optionTable = [
     fallback: '600',
     placeholder: 'SECONDS',
     description:
-      'time for which instances keep their traffic when most hosts stop sending heartbeats together; 0 turns this off',
+      'time for which DNS and xDS keep the last addresses of a name when most hosts stop sending heartbeats together; 0 turns this off',
   },
   {
     name: 'ttl-min',

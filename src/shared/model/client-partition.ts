@@ -62,12 +62,9 @@ export function canExpire({ permanent, ttl }: InstanceRecord, silentMs: number):
 }
 
 /** Only the health is from before the cut. A silent instance has lost its leadership for certain. */
-export function standInOf(
-  { status, presumed, in_grace, checks }: InstanceRecord,
-  latest: WatchedRecord,
-): InstanceRecord {
-  const { changed: _, leader: _leader, leader_token: _token, presumed: _presumed, in_grace: _mark, ...facts } = latest;
-  return { ...facts, status, ...(presumed && { presumed }), ...(in_grace && { in_grace }), ...(checks && { checks }) };
+export function standInOf({ status, presumed, checks }: InstanceRecord, latest: WatchedRecord): InstanceRecord {
+  const { changed: _, leader: _leader, leader_token: _token, presumed: _presumed, ...facts } = latest;
+  return { ...facts, status, ...(presumed && { presumed }), ...(checks && { checks }) };
 }
 
 /** Returns until when the caller waits for a silent instance. */

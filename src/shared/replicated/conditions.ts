@@ -12,7 +12,7 @@ import type { InstanceRecord, Presumption, StoredPresumption } from './records.t
  * - `warning`: the instance is `up`, and one of its checks has a warning, or its source reports one.
  *   It also applies while such an instance is presumed after a restart of the cluster.
  * - `presumed`: the instance was `up` until a restart of the cluster made it `unknown`, and its next heartbeat or result is
- *   not overdue yet. The grace of a mass silence and a silent container engine have the same effect.
+ *   not overdue yet. A silent container engine has the same effect.
  * - `unknown`: the instance was observed before, but nothing shows that it still runs.
  * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result.
  * - `unhealthy`: the instance has this status, or is presumed to be unhealthy after a restart of the cluster.
@@ -58,8 +58,6 @@ export function conditionOfAny(instance: InstanceHeader | InstanceRecord): Condi
 export interface Condition {
   readonly health: HealthState;
   readonly drain: DrainState | null;
-  /** See `isInGrace`. */
-  readonly isInGrace?: boolean | undefined;
 }
 
 export function conditionOf(instance: InstanceHeader): Condition {
@@ -67,21 +65,11 @@ export function conditionOf(instance: InstanceHeader): Condition {
   const drain = !maintenance?.draining ? null : isInMaintenance(instance) ? 'maintenance' : 'draining';
   if (isTakenAsUp(instance)) {
     const hasWarning = checks ? checks.some(isWarning) : instance.registration.reported?.warning;
-    const health = runningState(presumed, hasWarning, checks);
-    return isInGrace(instance) ? { health, drain, isInGrace: true } : { health, drain };
+    return { health: runningState(presumed, hasWarning, checks), drain };
   }
   if (status === 'unknown' && !presumed && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
   return { health: shownPresumption(instance) ?? status, drain };
-}
-
-/** The output of a `ttl` check whose heartbeats are excused. */
-export const excusedOutput = 'TTL expired during a mass silence';
-
-/** Returns whether only the grace of a mass silence keeps an instance in traffic. */
-export function isInGrace({ presumed, checks }: InstanceHeader): boolean {
-  if (presumed === undefined || presumed === 'unhealthy') return false;
-  return checks ? checks.some(({ output }) => output === excusedOutput) : presumed === 'grace';
 }
 
 export function shownPresumption({ presumed }: Pick<InstanceHeader, 'presumed'>): Presumption | undefined {
@@ -139,10 +127,7 @@ export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, p
 export function conditionOfRecord(record: InstanceRecord): Condition {
   const { status, presumed, draining, maintenance, warning, checks, registered_at } = record;
   const drain = !draining ? null : maintenance ? 'maintenance' : 'draining';
-  if (isTakenAsUp(record)) {
-    const health = runningState(presumed, warning || checks?.some(isWarning), checks);
-    return record.in_grace ? { health, drain, isInGrace: true } : { health, drain };
-  }
+  if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning), checks), drain };
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
   if (status === 'unknown' && presumed === undefined && isNew) return { health: 'unchecked', drain };
   return { health: status === 'unknown' && presumed !== 'unhealthy' ? status : 'unhealthy', drain };

@@ -180,8 +180,8 @@ export interface ExpiryItem {
   /** The log index of the lease's last renewal at the time when the leader decided on the expiry. */
   readonly heartbeatIndex: number;
   /**
-   * An `unknown` instance without checks keeps its status, and is only presumed to be `unhealthy`. With `presumed`, the
-   * instance keeps its traffic through a mass silence, but loses its leadership and its sessions.
+   * An `unknown` instance without checks keeps its status, and is only presumed to be `unhealthy`. Only earlier
+   * releases write `presumed`: the instance keeps its traffic through a mass silence, but loses its leadership and its sessions.
    */
   readonly to: 'unhealthy' | 'removed' | 'presumed';
 }
@@ -446,7 +446,7 @@ export interface Instance {
   readonly checks?: readonly CheckState[] | undefined;
   /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
   readonly leaderToken?: number | undefined;
-  /** The state whose traffic an `unknown` instance gets after a cold start or in a mass silence. Other instances lack the property. */
+  /** The state whose traffic an `unknown` instance gets after a cold start. Other instances lack the property. */
   readonly presumed?: StoredPresumption | undefined;
 }
 

@@ -1,5 +1,5 @@
 import { type Check, type CheckResult, type CheckState, isProbed } from '../../shared/replicated/checks/checks.ts';
-import { conditionOf, excusedOutput } from '../../shared/replicated/conditions.ts';
+import { conditionOf } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, Stamp } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
@@ -11,7 +11,8 @@ export interface CheckMoment extends Stamp {
 
 export const noResult: CheckResult = { status: 'unknown', output: '' };
 export const heartbeatArrived: CheckResult = { status: 'passing', output: '' };
-export const heartbeatsExcused: CheckResult = { status: 'unknown', output: excusedOutput };
+/** Only the logs of earlier releases, whose leaders presumed silent instances to be up, lead to this result. */
+export const heartbeatsExcused: CheckResult = { status: 'unknown', output: 'TTL expired during a mass silence' };
 const lockLost: CheckResult = { status: 'unknown', output: 'The node has lost a lock since the last result' };
 
 export function isExcused({ status, output }: CheckResult): boolean {

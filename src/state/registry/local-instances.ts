@@ -366,7 +366,8 @@ export class LocalInstances {
   }
 
   /**
-   * Presumes that a silent instance still runs. Its lease is not renewed, so it expires as soon as the leader decides so.
+   * Replays how earlier releases presumed that a silent instance still runs. Its lease is not renewed, so it expires as soon
+   * as a leader of this release looks at it.
    * @returns the instance, unless a heartbeat or a failure came first
    */
   spare(item: ExpiryItem): Instance | undefined {

@@ -9,18 +9,12 @@ import type { CheckState } from '../../shared/replicated/checks/checks.ts';
 import { conditionOf, isUnchecked } from '../../shared/replicated/conditions.ts';
 import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
 import type { Presumption, StoredPresumption } from '../../shared/replicated/records.ts';
-import { isExcused } from './check-states.ts';
 
 /** Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first. */
 export function presumptionOf(instance: InstanceHeader): Presumption | undefined {
   const { health } = conditionOf(instance);
   if (health === 'up' || health === 'presumed') return 'up';
   return health === 'warning' || health === 'unhealthy' ? health : undefined;
-}
-
-/** Returns whether an instance is as a mass silence leaves it: presumed, and without a leadership or a session. */
-export function isSpared({ presumed, checks, leaderToken }: InstanceHeader): boolean {
-  return presumed !== undefined && leaderToken === undefined && (checks?.some(isExcused) ?? true);
 }
 
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */

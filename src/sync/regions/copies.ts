@@ -71,10 +71,9 @@ const statusOfCopy: Readonly<Record<HealthState, Status>> = {
 };
 
 function stateOf(record: RegionRecord): Pick<SourceInstance, 'status' | 'maintenance' | 'warning'> {
-  const { health, drain, isInGrace } = conditionOfRecord(record as InstanceRecord);
+  const { health, drain } = conditionOfRecord(record as InstanceRecord);
   return {
-    // The region may have lost its power, so the working copies of a farther region must rank first.
-    status: isInGrace ? 'unknown' : statusOfCopy[health],
+    status: statusOfCopy[health],
     ...(drain === 'maintenance' && { maintenance: true }),
     ...(health === 'warning' && { warning: true }),
   };

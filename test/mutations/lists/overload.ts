@@ -28,8 +28,8 @@ export const overloadMutations: readonly Mutation[] = [
     problem: null,
     title: 'An instance expires although its heartbeats were lost',
     file: 'src/member/leases/lease-keeper.ts',
-    search: 'if (next.isFinal || cleanMs >= next.minMs)',
-    replacement: 'if (cleanMs >= 0)',
+    search: '!next.isFinal && cleanMs < next.minMs',
+    replacement: 'cleanMs < 0',
     caughtBy: [backlog, simulator],
   },
   {

@@ -1,4 +1,4 @@
-/** A firewall cuts all hosts from the members for two minutes, while callers on both sides of it keep calling. */
+/** A firewall cuts all hosts from the members for three minutes, while callers on both sides of it keep calling. */
 
 import { expect, test } from 'vitest';
 import { fastProgram } from '../../harness/cluster.ts';
@@ -9,7 +9,7 @@ import { cannotRun, Site, until } from './site.ts';
 const web = { name: 'web', port: 8080, check: { http: 'http://127.0.0.1:8080/', interval: '3s' } };
 
 test.skipIf(cannotRun('haproxy', 'python3'))(
-  'no caller loses a request in a mass silence, or when it ends',
+  'neither the callers on the hosts nor those of DNS lose a request in a mass silence, or when it ends',
   { timeout: 600_000 },
   async () => {
     const site = await Site.start(manifestWith());
@@ -30,14 +30,17 @@ test.skipIf(cannotRun('haproxy', 'python3'))(
     await callFor(2);
 
     await site.network.separate(hosts, site.servers);
-    await callFor(120);
+    await callFor(180);
     const report = await status();
     await site.network.join(hosts, site.servers);
     await until('all hosts to be back', async () => !/silen|unknown/.test(await status()));
     // The longest pause of a client before it connects again is 30 s.
     await callFor(35);
 
-    expect(callers.flatMap((each) => each.failures())).toEqual([]);
+    const [beyondCut = [], onHost] = callers.map((each) => each.failures());
+    expect(onHost).toEqual([]);
+    // The clients that still reach a member see that the instances are unhealthy.
+    expect(beyondCut.filter((line) => /, call \d+: (DNS|HAProxy) /.test(line))).toEqual([]);
     expect(report.split('\n').filter((line) => /silen|heartbeats/.test(line))).toEqual([
       expect.stringContaining('6 of 6 hosts'),
     ]);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../../harness/python.ts';
-import { latestRelease } from '../../harness/released-programs.ts';
+import { latestRelease, removedFields } from '../../harness/released-programs.ts';
 import { buildPackage, compiler } from './packages.ts';
 import { entryPoints, exportsOf, generic, surface } from './surface.ts';
 
@@ -17,6 +17,7 @@ async function outputOf(parameters: readonly string[], cwd: string): Promise<str
 
 /** `Lost` is the union of the paths of all fields, parameters and literal values that `Old` has and `New` lacks. */
 const lostType = `
+type Kept<T> = Exclude<keyof T & string, ${removedFields.map((name) => `'${name}'`).join(' | ') || 'never'}>;
 type Objects<T> = Extract<T, object>;
 type Keys<T> = T extends unknown ? keyof T : never;
 type At<T, K> = T extends unknown ? (K extends keyof T ? T[K] : never) : never;
@@ -34,8 +35,8 @@ type Lost<Old, New, Path extends string, Depth extends unknown[] = []> =
       ? Lost<R, S, \`\${Path}()\`, [...Depth, 0]> | { [I in 0 | 1 | 2]: Lost<P[I], Q[I], \`\${Path}(\${I})\`, [...Depth, 0]> }[0 | 1 | 2]
       : Path
   : Old extends object
-    ? { [K in keyof Old & string]-?: K extends Keys<Objects<New>>
-        ? Lost<Old[K], At<Objects<New>, K>, \`\${Path}.\${K}\`, [...Depth, 0]> : \`\${Path}.\${K}\` }[keyof Old & string]
+    ? { [K in Kept<Old>]-?: K extends Keys<Objects<New>>
+        ? Lost<Old[K], At<Objects<New>, K>, \`\${Path}.\${K}\`, [...Depth, 0]> : \`\${Path}.\${K}\` }[Kept<Old>]
     : never;
 declare function none<T extends never>(): void;
 `;
@@ -46,7 +47,8 @@ describe('the latest release', () => {
     const current = new Set(await linesOf(projectDirectory));
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
-    expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
+    const isRemoved = (line: string) => removedFields.some((name) => line.includes(name));
+    expect([...old].filter((line) => !isDemand(line) && !isRemoved(line) && !current.has(line))).toEqual([]);
     // A call or a command that existed must not need more than it did.
     const ownerOf = (line: string) => line.replace(/^required |(\(| argument | --).*/g, '');
     expect([...current].filter((line) => isDemand(line) && !old.has(line) && old.has(ownerOf(line)))).toEqual([]);

@@ -23,7 +23,8 @@ export function expectLevelSixteen(capture: RegistryCapture, prefix: string): vo
   ]);
   expect(of('hosted-ping')[0]?.registration.compat?.consul.checks[1]).toMatchObject({ kind: 'h2ping' });
 
-  expect(of('silent').map(({ presumed }) => presumed)).toEqual(Array(5).fill('grace'));
+  // Only 0.9.0 presumed instances in a mass silence, so only its archive has them.
+  for (const { presumed } of of('silent')) expect(presumed).toBe('grace');
 
   // The proof begins again with the late heartbeat, and no longer with the boot.
   const rebooted = instances.find(({ registration }) => registration.compat?.consul.agent === `d-${prefix}`);

@@ -48,6 +48,7 @@ test('an overview that skips finished jobs equals one that judges them', () => {
         notableServices: all,
         lost: rosters.lost,
         claims: rosters.claims,
+        lastAddresses: rosters.lastAddresses,
       };
       for (const act of acts) playIfPossible(stage, act, profile);
       for (const seconds of [1, 700]) {

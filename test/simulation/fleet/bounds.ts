@@ -57,8 +57,14 @@ function hasDiedUnseen(truth: Truth, place: Place): boolean {
 
 /** Returns whether the registry must know of a failure that began at this time. */
 export function isNoticed(truth: Truth, place: Place, beganMs: number): boolean {
+  return boundBeginsMs(place, visibleSinceMs(place, beganMs)) <= noticedUntilMs(truth, place.service);
+}
+
+/** Returns whether a place whose failure began at this time may still be a last address of a mass silence. */
+export function mayBeLastAddress(truth: Truth, place: Place, beganMs: number): boolean {
   const fromMs = boundBeginsMs(place, visibleSinceMs(place, beganMs));
-  return fromMs <= noticedUntilMs(truth, place.service, graceMsOf(truth, place, fromMs));
+  const graceMs = graceMsOf(truth, place, fromMs);
+  return graceMs > 0 && fromMs > noticedUntilMs(truth, place.service, graceMs);
 }
 
 /**
@@ -105,7 +111,7 @@ export function isDeclaredPassing({ nowMs }: Truth, place: Place): boolean {
   return place.since(nowMs - probeMs - reportMs, ['agent']).some(({ untilMs }) => untilMs <= nowMs);
 }
 
-/** A mass silence adds its grace to the bound of a failure that only heartbeats or an agent can tell. */
+/** Only a failure that heartbeats or an agent must tell can leave a last address. */
 function graceMsOf({ graces }: Truth, { service }: Place, sinceMs: number): number {
   const grace = graces.find(({ fromMs, untilMs }) => fromMs <= sinceMs + noticeMsOf(service) && sinceMs <= untilMs);
   return grace && service.health !== 'probes' ? grace.untilMs - grace.fromMs : 0;

@@ -23,6 +23,8 @@ export interface Caller {
   readonly machine: Machine;
   /** Whether the caller takes an unhealthy instance when it has no other one. */
   readonly takesAnything?: true;
+  /** Whether the caller uses DNS or xDS, which keep the last addresses of a mass silence. */
+  readonly getsLastAddresses?: true;
   ask(): Promise<Choice>;
   /** Returns the view of the caller's current process, if the caller uses one. */
   view?(): ServiceView | undefined;
@@ -42,10 +44,13 @@ export function callersOf(fleet: Fleet, service: Service): Caller[] {
   });
   const askAgent = async () => addressesIn(await host.agent.resolve(query), service);
   return [
-    atMember('DNS', async (member) => addressesIn(await resolveAt(member, query), service)),
+    {
+      ...atMember('DNS', async (member) => addressesIn(await resolveAt(member, query), service)),
+      getsLastAddresses: true,
+    },
     atMember('?passing', (member) => passingAt(member, service)),
-    atMember('xDS', (member) => assignedAt(member, service)),
-    { name: `DNS on ${host.name}`, service, machine: host, ask: askAgent },
+    { ...atMember('xDS', (member) => assignedAt(member, service)), getsLastAddresses: true },
+    { name: `DNS on ${host.name}`, service, machine: host, ask: askAgent, getsLastAddresses: true },
     viewOn(desk, service),
     viewOn(host, service),
   ];
@@ -72,6 +77,7 @@ async function assignedAt({ registry }: Member, service: Service): Promise<Choic
     *make(instances) {
       return yield* grouping(yield* findingCandidates(instances, matcherOfName(name, instances, undefined)), '');
     },
+    isEmpty: (groups) => groups.length === 0,
     bytesOf: () => 0,
   };
   const { value } = await registry.compat.listing({ of: 'service', name: service.name }, view, {

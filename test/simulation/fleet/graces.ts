@@ -14,7 +14,7 @@ const leaseClockSpeed = 0.8;
 /** Tells the truth of each second in which enough hosts may seem silent for a grace to begin. */
 export function noteGraces(fleet: Fleet): void {
   const { truth, machines, day } = fleet;
-  // The leader looks at a presumed instance once a second.
+  // The members learn the time of the lease clock once a second.
   const graceMs = ((day.graceSeconds + 1) * 1_000) / leaseClockSpeed;
   const silentMs = new Map<Machine, number>();
   fleet.every(1_000, () => {

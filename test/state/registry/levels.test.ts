@@ -29,7 +29,7 @@ const contents: Readonly<Record<number, string>> = {
   13: 'align-rosters .consul_name',
   14: '',
   15: '',
-  16: '.claims .shared_with .in_grace .caller',
+  16: '.claims .shared_with .caller',
 };
 
 test('every command and field has the feature level that introduced it (src/shared/replicated/feature-levels.ts)', () => {

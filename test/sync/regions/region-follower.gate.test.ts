@@ -37,12 +37,11 @@ test('copies the state of each instance, but neither the members nor the copies 
   expect([source.position, source.omitted]).toEqual([region.revision, undefined]);
 });
 
-test('copies an instance that only the grace of a mass silence keeps as unknown, and another presumed one as up', async () => {
+test('copies a presumed instance as up', async () => {
   const { region, statuses, follow } = world();
   region.put('restarted', { status: 'unknown', presumed: 'up' });
-  region.put('silent', { status: 'unknown', presumed: 'up', in_grace: true });
   await follow();
-  expect(statuses()).toEqual({ 'us-restarted': 'up', 'us-silent': 'unknown' });
+  expect(statuses()).toEqual({ 'us-restarted': 'up' });
 });
 
 test('copies the environment and the mark for sharing, but not what the peer says about its own callers', async () => {

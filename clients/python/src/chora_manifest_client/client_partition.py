@@ -23,7 +23,7 @@ _CATCH_UP_SECONDS = 1.0
 _TTL_EXPIRED = "TTL expired"
 _UNREACHED = ("No connection within", "No route to the host", "No route to the network")
 
-_HEALTH = ("status", "presumed", "in_grace", "checks")
+_HEALTH = ("status", "presumed", "checks")
 _LEADERSHIP = ("leader", "leader_token")
 
 

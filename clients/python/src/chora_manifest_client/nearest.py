@@ -36,10 +36,9 @@ def nearest_records(records: Sequence[ServiceRecord]) -> tuple[ServiceRecord, ..
 def _preference(record: ServiceRecord) -> tuple[int, int, str] | None:
     """Returns a key by which the preferred instance sorts first, or ``None`` if the instance is not usable.
 
-    The order is: local ``up``, local ``unknown``, remote ``up``, local in the grace of a mass silence, remote ``unknown``,
-    local draining, remote draining. Within each step the lower distance wins, and then the name of the region. Local
-    ``unknown`` comes before remote ``up``, because a restart of the registry must not send all traffic abroad. Any other
-    presumed status counts like an observed one.
+    The order is: local ``up``, local ``unknown``, remote ``up``, remote ``unknown``, local draining, remote draining.
+    Within each step the lower distance wins, and then the name of the region. Local ``unknown`` comes before remote
+    ``up``, because a restart of the registry must not send all traffic abroad. A presumed status counts like an observed one.
     """
     if record.get("maintenance"):
         return None
@@ -48,12 +47,7 @@ def _preference(record: ServiceRecord) -> tuple[int, int, str] | None:
     if status != "up" and (not is_unknown or _is_unchecked(record)):
         return None
     region = region_of(record)
-    if record.get("draining"):
-        step = 5
-    elif region != LOCAL:
-        step = 4 if is_unknown else 2
-    else:
-        step = 3 if record.get("in_grace") else int(is_unknown)
+    step = 4 if record.get("draining") else (0 if region == LOCAL else 2) + int(is_unknown)
     return step, record.get("distance", 0), region
 
 

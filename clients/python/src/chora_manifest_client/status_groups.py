@@ -6,9 +6,6 @@ from typing import Any, cast
 
 from .records import WatchedRecord
 
-#: A group replaces these fields, and removes those that it lacks.
-_MARKS = ("presumed", "in_grace")
-
 _EPOCH = datetime(1970, 1, 1)
 
 
@@ -20,7 +17,8 @@ def parts_in(group: Mapping[str, Any]) -> list[WatchedRecord]:
     """
     try:
         shared = {"name": str(group["name"]), "status": str(group["status"])}
-        shared.update({field: group[field] for field in _MARKS if group.get(field)})
+        if group.get("presumed"):
+            shared["presumed"] = group["presumed"]
         revisions, times = group["revisions"], group["last_heartbeats_ms"]
         return [
             cast(WatchedRecord, {**shared, "id": str(each), "revision": int(revisions[at]), "last_heartbeat": _time(times[at])})
@@ -68,4 +66,5 @@ class ReportedRecords:
         before = self._services.get(part["name"], {}).get(part["id"])
         if before is None:
             return None
-        return cast(WatchedRecord, {**{field: value for field, value in before.items() if field not in _MARKS}, **part})
+        # A group without a presumption ends the earlier one.
+        return cast(WatchedRecord, {**{field: value for field, value in before.items() if field != "presumed"}, **part})

@@ -1,5 +1,6 @@
 /** Collects the instances that the view of a listing gets. Each function fixes them before its first pause. */
 
+import type { ReadonlyLastAddresses } from '../../../projections/roster/last-addresses.ts';
 import { mapped } from '../../../shared/base/lazy-list.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import type { ServiceScope } from '../../../shared/model/consul/compat-service.ts';
@@ -58,4 +59,20 @@ export function* readingService(
     ...instance,
     registration: { ...instance.registration, name },
   }));
+}
+
+/** Puts the last addresses of a mass silence in place of their listed instances. It returns `null` if the service has none. */
+export function* addingLastAddresses(
+  { name, distinctName }: ServiceScope,
+  listed: readonly Instance[],
+  lastAddresses: ReadonlyLastAddresses,
+  visibility: Visibility | undefined,
+): Sliced<readonly Instance[] | null> {
+  const services = distinctName === undefined ? [name] : [name, distinctName];
+  const remembered = services.map((service) => [...(lastAddresses.of(service)?.values() ?? [])]);
+  if (remembered.every(({ length }) => length === 0)) return null;
+  const others = listed.filter(
+    ({ registration }) => registration.datacenter || !lastAddresses.of(registration.name)?.has(registration.id),
+  );
+  return [...(yield* collectingVisible(remembered, visibility)), ...others];
 }

@@ -44,10 +44,10 @@ export class Hosts {
 
   /** Returns the facts about the instances together with those about their machines. */
   *finding(scene: Scene, ofInstances: readonly FoundFact[]): Sliced<FoundFact[]> {
-    const { catalog, service: subject, listed, clusterEvents = [] } = scene;
+    const { catalog, service: subject, clusterEvents = [] } = scene;
     const lost = currentLossesIn(ofInstances);
     const lasting = lastingSilenceIn(clusterEvents);
-    const isInMass = listed?.counts.unknown || lost.some((loss) => fellInMassSilence(loss, clusterEvents));
+    const isInMass = lost.some((loss) => fellInMassSilence(loss, clusterEvents));
     const mass = isInMass ? lasting : undefined;
     const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
     const silences = all.filter(({ services, since }) => services.includes(subject) || since === mass?.at);

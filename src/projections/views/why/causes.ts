@@ -10,7 +10,6 @@ import type { Sources } from './investigation.ts';
 import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf } from './sentences.ts';
-import { massSilenceAround } from './shared-silence.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   crash: 'crash',
@@ -56,8 +55,7 @@ export function ownCauseOf(loss: Loss, { clusterEvents, refusals }: RegistryFact
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
   const ofNode = nodeClauseOf(loss);
-  const suspect = gap && !outlastedGrace(loss, gap, clusterEvents) ? gap : undefined;
-  return { cause: ofNode ? 'node' : findCause(loss), clause: ofNode ?? clauseOf(loss), gap: suspect };
+  return { cause: ofNode ? 'node' : findCause(loss), clause: ofNode ?? clauseOf(loss), gap };
 }
 
 /** Nobody has stopped an id that a new one has replaced. The service was down until the new id passed its check. */
@@ -108,10 +106,4 @@ function endedHeartbeats(event: ClusterEvent, { instance, event: noticed }: Loss
   const intervalMs = instance.registration.ttl.heartbeat_interval * 1_000;
   const dueMs = instance.lastHeartbeatMs + intervalMs;
   return atMs - sinceMs >= intervalMs && sinceMs <= dueMs && dueMs <= atMs && atMs <= noticed.atMs;
-}
-
-/** An instance that stayed silent through the grace of a mass silence had enough time to return after the gap. */
-function outlastedGrace(loss: Loss, gap: ClusterEvent, events: readonly ClusterEvent[]): boolean {
-  const waitedMs = (loss.event?.atMs ?? 0) - Date.parse(gap.at);
-  return waitedMs > 2 * loss.instance.registration.ttl.unhealthy_after * 1_000 && !!massSilenceAround(loss, events);
 }

@@ -26,7 +26,7 @@ export function* findingSharedSilence(loss: Loss, failures: readonly Loss[]): Sl
 }
 
 /** Returns the beginning of the mass silence that lasted at some time between the last heartbeat of an instance and its loss. */
-export function massSilenceAround(loss: Loss, events: readonly ClusterEvent[]): ClusterEvent | undefined {
+function massSilenceAround(loss: Loss, events: readonly ClusterEvent[]): ClusterEvent | undefined {
   const { kind, instance, event } = loss;
   if (kind !== 'heartbeats' || !event) return undefined;
   const { begin, end } = latestSilenceIn(events.filter(({ at }) => Date.parse(at) <= event.atMs)) ?? {};

@@ -48,8 +48,6 @@ const maxTotalWeight = 2 ** 31;
 /** Envoy rejects a service that has a greater priority. Only a service in dozens of regions has that many. */
 const lastPriority = 128;
 
-const ofGrace = preferenceOf({ health: 'presumed', drain: null, isInGrace: true }, {});
-
 /** Finds the instances that match a name and get traffic, which the table in `shared/model/traffic.ts` decides. */
 export function* findingCandidates(
   instances: readonly Instance[],
@@ -57,7 +55,6 @@ export function* findingCandidates(
   interfaceType?: string,
 ): Sliced<XdsCandidate[]> {
   const candidates: XdsCandidate[] = [];
-  let hasLocalBeyondGrace = false;
   for (const instance of instances) {
     if (slice.isOver()) yield;
     const { registration, maintenance, registeredAtMs, status, revision } = instance;
@@ -72,9 +69,8 @@ export function* findingCandidates(
     const zone = zoneOf(registration.metadata);
     const { datacenter = '' } = registration;
     // Among local instances, the client's region counts before the status, so their rank alone decides.
-    const isNear = datacenter === '' && condition.drain === null && !condition.isInGrace;
+    const isNear = datacenter === '' && condition.drain === null;
     const preference = isNear ? 0 : preferenceOf(condition, registration);
-    hasLocalBeyondGrace ||= isNear;
     const upRevision = status === 'up' ? revision : 0;
     const leaderLimitMs = leaderLimitMsOf(instance);
     candidates.push({
@@ -91,9 +87,7 @@ export function* findingCandidates(
       leaderLimitMs,
     });
   }
-  if (!hasLocalBeyondGrace) return candidates;
-  // The instances in a grace then stay beside the others, so that the first one that returns does not get all calls.
-  return candidates.map((each) => (each.preference === ofGrace ? { ...each, preference: 0 } : each));
+  return candidates;
 }
 
 /** What decides the priority of an endpoint. */

@@ -11,9 +11,8 @@ export type RegionDistance = Pick<Registration, 'datacenter' | 'distance'>;
 
 /**
  * Returns how much an instance is preferred; a lower number wins. The order is: local `up`, local `unknown`, remote
- * `up`, local in the grace of a mass silence, remote `unknown`, local draining, remote draining. Within each remote step,
- * the lower distance wins. Local `unknown` comes before remote `up`, because a restart of the registry must not send all
- * traffic abroad. The grace comes after remote `up`, because a power failure looks like a mass silence.
+ * `up`, remote `unknown`, local draining, remote draining. Within each remote step, the lower distance wins. Local
+ * `unknown` comes before remote `up`, because a restart of the registry must not send all traffic abroad.
  * @returns `never` for an instance that is no reason to choose its region
  */
 export function preferenceOf(condition: Condition, { datacenter, distance = 0 }: RegionDistance): number {
@@ -21,11 +20,9 @@ export function preferenceOf(condition: Condition, { datacenter, distance = 0 }:
   return stepOf(condition, datacenter !== undefined) * (maxDistance + 1) + distance;
 }
 
-function stepOf({ health, drain, isInGrace }: Condition, isRemote: boolean): number {
-  if (drain !== null) return 5;
-  if (isRemote) return health === 'unknown' ? 4 : 2;
-  if (isInGrace) return 3;
-  return health === 'unknown' ? 1 : 0;
+function stepOf({ health, drain }: Condition, isRemote: boolean): number {
+  if (drain !== null) return 4;
+  return (isRemote ? 2 : 0) + (health === 'unknown' ? 1 : 0);
 }
 
 /** Whether this local instance makes its own region the nearest one, whatever the other regions have. */

@@ -90,8 +90,8 @@ export interface WatchedRecord extends Omit<CurrentRecord, 'status'> {
   readonly status: QueryableStatus;
   /**
    * Fields that have changed: status, lease_id, version, interfaces, metadata, ttl, draining, weight, permanent,
-   * checks, candidate, confirms_handover, distance, leader, maintenance, warning, presumed, in_grace. It lists
-   * presumed only if the status stays the same. Absent for a new instance.
+   * checks, candidate, confirms_handover, distance, leader, maintenance, warning, presumed. It lists presumed only
+   * if the status stays the same. Absent for a new instance.
    */
   readonly changed?: readonly string[] | undefined;
   /** false: the instance no longer meets the filter. Otherwise absent. */
@@ -108,12 +108,10 @@ export interface StatusGroup {
   /** Health of the instance. */
   readonly status: Status;
   /**
-   * After a restart of the cluster or in a mass silence, an unknown instance gets the traffic of this state: its
-   * earlier state, or unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.
+   * After a restart of the cluster, an unknown instance gets the traffic of this state: its earlier state, or
+   * unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.
    */
   readonly presumed?: Presumption | undefined;
-  /** true: only the grace of a mass silence keeps the instance in traffic. Otherwise absent. */
-  readonly in_grace?: boolean | undefined;
   readonly ids: readonly string[];
   readonly revisions: readonly number[];
   /** Milliseconds since the Unix epoch. */

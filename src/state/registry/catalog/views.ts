@@ -2,7 +2,7 @@ import { memoize } from '../../../shared/base/memoize.ts';
 import { RecentMap } from '../../../shared/base/recent-map.ts';
 import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
 import type { Check, CheckRecord } from '../../../shared/replicated/checks/checks.ts';
-import { isInGrace, isInMaintenance, shownPresumption } from '../../../shared/replicated/conditions.ts';
+import { isInMaintenance, shownPresumption } from '../../../shared/replicated/conditions.ts';
 import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
@@ -67,7 +67,6 @@ export function newRecord(instance: Instance): InstanceRecord {
   if (!isUsual) addRegisteredFields(record, instance);
   const presumed = shownPresumption(instance);
   if (presumed) record.presumed = presumed;
-  if (isInGrace(instance)) record.in_grace = true;
   const consulName = isUsual ? undefined : consulNameOf(registration);
   if (consulName) record.consul_name = consulName;
   return record;

@@ -21,7 +21,7 @@ export const maxLostLockBytes = 16_000_000;
 
 const memoryOf = (node: string): number => 120 + 2 * node.length;
 
-/** Remembers which nodes may run a former primary, so that neither a cold start nor a mass silence presumes it to be up. */
+/** Remembers which nodes may run a former primary, so that no cold start presumes it to be up. */
 export class LostLocks {
   /** The oldest loss comes first. */
   readonly #byNode = new Map<string, LostLock>();

@@ -13,7 +13,6 @@ export const presumptionTexts: Readonly<Record<Presumption, string>> = {
 /** Returns a phrase for a difference whose values would not explain it, or `null` if "before → after" is clear. */
 export function phraseOf({ field, before, after }: Difference): string | null {
   if (field === 'maintenance' || field === 'warning') return `${field} ${after === 'true' ? 'began' : 'ended'}`;
-  if (field === 'in_grace') return `the grace of a mass silence ${after === 'true' ? 'began' : 'ended'}`;
   if (field !== 'presumed') return null;
   return after
     ? `now ${presumptionTexts[after as Presumption]}`

@@ -134,13 +134,13 @@ test('instances that fell silent together get one line', () => {
   );
 });
 
-test('status says how to end the traffic to instances that only the grace keeps', () => {
+test('status says how long DNS and xDS keep the addresses of a mass silence', () => {
   const names = ['shop', 'mail', 'cart', 'db', 'web'];
   for (const name of names) world.start(name, { host: `host-${name}` });
   world.wait(30, ...names);
   world.apply({ type: 'note-cluster', silence: { lasts: true, hosts: 5, silentHosts: 5, graceMs: 600_000 } }, '');
-  for (const name of names) world.lapse(name, 'presumed');
-  expect(status()).toMatch(/up to 10 min\. If the hosts are gone for good, remove .* mass-silence-grace/);
+  for (const name of names) world.lapse(name);
+  expect(status()).toContain('keeps their addresses in DNS and xDS for up to 10 min.');
 });
 
 test('a mass silence is the only cause that status names, until it ends', () => {

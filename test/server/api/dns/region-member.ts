@@ -3,8 +3,8 @@ import type { SourceInstance } from '../../../../src/shared/replicated/sources/s
 import { startMember } from './dns-member.ts';
 
 /** A member of the region `dc1` with empty copies of the regions `us` and `asia`, of which `us` is nearer. */
-export async function startWithRegions() {
-  const running = await startMember();
+export async function startWithRegions(flags: Record<string, string> = {}) {
+  const running = await startMember(undefined, undefined, flags);
   onTestFinished(() => running.stop());
   const { sources } = running.member;
   const open = async (name: string, distance: number) =>

@@ -1,6 +1,14 @@
 /** Promise 1: the dead leave. */
 
-import { hasReopenedUnchecked, isDeclaredPassing, isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
+import {
+  hasReopenedUnchecked,
+  isDeclaredPassing,
+  isKnown,
+  isNoticed,
+  mayBeLastAddress,
+  reconnectMs,
+  standingOf,
+} from '../bounds.ts';
 import type { Caller } from '../callers.ts';
 import type { Fleet } from '../fleet.ts';
 import { deaths } from '../truth.ts';
@@ -19,7 +27,7 @@ export class DeadLeave {
 
   judge(choice: readonly string[]): void {
     const { truth, story } = this.#fleet;
-    const { name, service, machine, takesAnything } = this.#caller;
+    const { name, service, machine, takesAnything, getsLastAddresses } = this.#caller;
     if (machine.cuts.some(({ untilMs }) => untilMs + reconnectMs > truth.nowMs)) return;
     const hasBetter = truth.placesOf(service.label).some((place) => standingOf(truth, place) === 'serves');
     if (takesAnything && !hasBetter) return;
@@ -29,6 +37,8 @@ export class DeadLeave {
       const isGone = !choice.includes(address);
       const chooses = `${name} chooses ${place.label} at ${address}`;
       const diedMs = Math.min(leftMs, place.unbrokenSinceMs(deaths));
+      // A name that would otherwise be empty has its last addresses.
+      if (getsLastAddresses && !hasBetter && mayBeLastAddress(truth, place, diedMs)) continue;
       if (this.#left.get(address) === diedMs && !hasReopenedUnchecked(truth, place, diedMs)) {
         story.expect('1-dead-returns', isGone, `${chooses} again, although it has not answered since`);
       } else if (isNoticed(truth, place, diedMs)) {

@@ -100,12 +100,10 @@ class ServiceRecord(TypedDict):
     distance: NotRequired[int]
     #: true: the source reports that a check has a warning. Otherwise absent.
     warning: NotRequired[bool]
-    #: After a restart of the cluster or in a mass silence, an unknown instance gets the traffic of this state: its
-    #: earlier state, or unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.
-    #: Values: up, warning, unhealthy.
+    #: After a restart of the cluster, an unknown instance gets the traffic of this state: its earlier state, or
+    #: unhealthy if its heartbeats are overdue. Absent once the registry has a new observation. Values: up, warning,
+    #: unhealthy.
     presumed: NotRequired[str]
-    #: true: only the grace of a mass silence keeps the instance in traffic. Otherwise absent.
-    in_grace: NotRequired[bool]
     #: The name in Consul's API in lower case, such as `pay_api`. Absent unless that differs from `name`.
     consul_name: NotRequired[str]
     #: The environments that claim this service. Absent unless another environment than that of the instance does.
@@ -129,8 +127,8 @@ class WatchedRecord(CurrentRecord):
     """An instance after a change."""
 
     #: Fields that have changed: status, lease_id, version, interfaces, metadata, ttl, draining, weight, permanent,
-    #: checks, candidate, confirms_handover, distance, leader, maintenance, warning, presumed, in_grace. It lists
-    #: presumed only if the status stays the same. Absent for a new instance.
+    #: checks, candidate, confirms_handover, distance, leader, maintenance, warning, presumed. It lists presumed only
+    #: if the status stays the same. Absent for a new instance.
     changed: NotRequired[list[str]]
     #: false: the instance no longer meets the filter. Otherwise absent.
     matches: NotRequired[bool]

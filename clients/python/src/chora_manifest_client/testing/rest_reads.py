@@ -40,7 +40,7 @@ _READ = ("consistency", "fields")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
     "lease_id", "draining", "weight", *OPTIONAL_FIELDS, "leader", "leader_token",
-    "source", "datacenter", "distance", "maintenance", "warning", "presumed", "in_grace",
+    "source", "datacenter", "distance", "maintenance", "warning", "presumed",
     "consul_name", "claims", "shared_with", "caller",
 )  # fmt: skip
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
