@@ -16,14 +16,14 @@ test.each([
   ['--check ttl', 60],
   ['--check tcp --check ttl', 60],
   ['--check tcp --remove-after 90', 90],
-  ['--check tcp', 86_400],
-  ['--check http --unhealthy-after 40', 86_400],
+  ['--check tcp', 600],
+  ['--check http --unhealthy-after 40', 600],
 ])('with "%s", a failed instance is removed after %i s', async (flags, removeAfter) => {
   expect(await registered(flags)).toEqual({ err: '', removeAfter });
 });
 
-test('a cluster that allows less than a day still takes the instance, and the command warns', async () => {
-  const { err, removeAfter } = await registered('--check tcp', { 'ttl-max': '3600' });
+test('a cluster that allows less than ten minutes still takes the instance, and the command warns', async () => {
+  const { err, removeAfter } = await registered('--check tcp', { 'ttl-max': '300' });
   expect(removeAfter).toBe(60);
   expect(err).toMatch(/^warning: .*--remove-after/);
 });
