@@ -16,7 +16,10 @@ const firstAlarmMs = currentMs;
 /** A member that has started has its alarms again after this time, which allows for one lost report. */
 const relearnMs = firstAlarmMs + reportEveryMs;
 
-/** No watch reports the end of an alarm or the opening of a port, so a waiting run asks again after this many seconds. */
+/**
+ * The watch of a service reports neither the end of an alarm, nor the opening of a port, nor the drain of a node. So a waiting
+ * run asks again after this many seconds.
+ */
 export const lookSeconds = 5;
 
 /** Counts the instances that would remain, as if those in `ignored` were not listed. */

@@ -87,7 +87,7 @@ function withoutWarning(record: InstanceRecord): InstanceRecord {
 }
 
 /** The repair of an instance that has failed and has closed its port need not wait for its recovery. */
-async function hasEnded({ record, instances }: Sighting, { refuses }: TargetContext): Promise<boolean> {
+export async function hasEnded({ record, instances }: Sighting, { refuses }: TargetContext): Promise<boolean> {
   const hasFailed = !instances.some((each) => each.id === record.id && isGuarded({ ...each, draining: undefined }));
   return hasFailed && (await addressIf(record, refuses)) !== null;
 }

@@ -160,6 +160,14 @@ export const restartMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The reboot of a node counts the self-registered instances on drained nodes',
+    file: 'src/cli/drain/self-registered.ts',
+    search: 'await drained.applyTo(listed, removals)',
+    replacement: 'listed',
+    caughtBy: [{ test: 'test/simulation/fleet/node-turns.gate.test.ts', named: 'take turns' }],
+  },
+  {
+    problem: null,
     title: 'Two runs of a restart share one drain',
     file: 'src/state/registry/drains/runs.ts',
     search: "held.id === ''",

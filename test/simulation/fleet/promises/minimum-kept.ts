@@ -22,6 +22,8 @@ export class MinimumKept {
   readonly #fleet: Fleet;
   /** When a guarded restart last stopped each place. The guard knows of that loss at once, so it is no excuse. */
   readonly #stoppedAtMs = new Map<Place, number>();
+  /** The places whose last guarded stop was a reboot whose drain did not cover them. */
+  readonly #uncovered = new Set<Place>();
   /** The working places that each bad release has reached. */
   readonly #reached = new Map<Program, Set<Place>>();
 
@@ -33,8 +35,11 @@ export class MinimumKept {
   judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed, followsFailedRestart }: Stop): void {
     const { truth, story } = this.#fleet;
     const { label, workers } = place.service;
-    const minUp = !place.service.declaresMinimum && this.#hasHadPeer(place) ? 1 : place.service.minUp;
+    const minUp = !place.service.declaresMinimum && this.#hasHadPeer(place, isReboot) ? 1 : place.service.minUp;
     this.#stoppedAtMs.set(place, truth.nowMs);
+    const { isHosted, declaresMinimum, health } = place.service;
+    if (isReboot && !isHosted && !declaresMinimum && health !== 'pods') this.#uncovered.add(place);
+    else this.#uncovered.delete(place);
     const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
     const isRepair = wasDrained || (hadFailed && !followsFailedRestart && (!place.answers || hasFailedProbes));
     // A process that fails only with its dependency lives, and would answer again.
@@ -43,7 +48,7 @@ export class MinimumKept {
     if (minUp === 0 || !lives || isRepair || hasStartedUnheard(place)) return;
     const places = truth.placesOf(label);
     const reported = new Hearing(this.#fleet, place.service).failing();
-    const counts = (each: Place) => (each.answers && !reported.includes(each)) || this.#isExcused(each);
+    const counts = (each: Place) => (each.answers && !reported.includes(each)) || this.#isExcused(each, isReboot);
     const others = places.filter((each) => each !== place && counts(each)).length * workers;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
     story.expect(isReboot ? '3-reboot-below-minimum' : '3-restart-below-minimum', others >= minUp, stop);
@@ -55,12 +60,23 @@ export class MinimumKept {
     story.expect('3-bad-release-spreads', (places.length - count) * workers >= minUp, spread);
   }
 
+  /**
+   * Returns when a guarded restart last stopped a place, or -1. The stop of an uncovered place is known only to other reboots,
+   * and only while its node drains, which lasts at least until the boot and its proof.
+   */
+  #guardedStopMs(place: Place, isReboot: boolean): number {
+    const stoppedMs = this.#stoppedAtMs.get(place) ?? -1;
+    if (!this.#uncovered.has(place)) return stoppedMs;
+    const bootMs = this.#fleet.machinesOf([place.host])[0]?.bootsMs.find((atMs) => atMs > stoppedMs) ?? Infinity;
+    return isReboot && this.#fleet.truth.nowMs < bootMs + proofMs ? stoppedMs : -1;
+  }
+
   /** A restart keeps one process of a service that had two. A clean stop outside a guarded restart looks like a scale-in. */
-  #hasHadPeer(place: Place): boolean {
+  #hasHadPeer(place: Place, isReboot: boolean): boolean {
     return this.#fleet.truth.placesOf(place.service.label).some((each) => {
       const diedMs = each.unbrokenSinceMs(deaths);
       // A reboot also covers a place that somebody has stopped before, which does not make that stop a guarded one.
-      const isUnguarded = diedMs > (this.#stoppedAtMs.get(each) ?? -1) || each.has('unwanted');
+      const isUnguarded = diedMs > this.#guardedStopMs(each, isReboot) || each.has('unwanted');
       const isScaledIn = isUnguarded && each.since(diedMs, deaths)[0]?.kind === 'stopped';
       return each !== place && each.firstAnswerMs < Infinity && !isScaledIn;
     });
@@ -71,7 +87,7 @@ export class MinimumKept {
     const { truth, story } = this.#fleet;
     const { label, minUp, workers } = place.service;
     if (minUp === 0 || !this.#isSurelyInUse(place, asked)) return;
-    const counts = (each: Place) => (each.answers ? !each.has('drained') : this.#isExcused(each));
+    const counts = (each: Place) => (each.answers ? !each.has('drained') : this.#isExcused(each, false));
     const others = truth.placesOf(label).filter((each) => each !== place && counts(each)).length * workers;
     const message = `${place.label} is drained while ${others} others serve, and the minimum is ${minUp}`;
     story.expect('3-drain-below-minimum', others >= minUp, message);
@@ -87,10 +103,10 @@ export class MinimumKept {
     return isRegistered && traces.filter((kind) => !harmless.includes(kind)).join() === 'drain';
   }
 
-  #isExcused(place: Place): boolean {
+  #isExcused(place: Place, isReboot: boolean): boolean {
     if (place.answers) return false;
     const diedMs = place.unbrokenSinceMs(deaths);
-    const isUnplanned = diedMs > (this.#stoppedAtMs.get(place) ?? -1);
+    const isUnplanned = diedMs > this.#guardedStopMs(place, isReboot);
     return place.firstAnswerMs <= diedMs && isUnplanned && !isKnown(this.#fleet.truth, place, deaths);
   }
 }
