@@ -37,7 +37,8 @@ export async function startSite() {
     const dns = new DnsServer({ ...apis, memberAddresses: () => [], allowed: [] });
     await rest.listen({ host, port: restPort });
     await grpc.listen({ host, port: grpcPort });
-    await dns.listen(host, dnsPort);
+    await dns.reserve(host, dnsPort);
+    await dns.open();
     return {
       clock,
       apis,

@@ -100,7 +100,8 @@ export async function startSite({ rights, hasJwt, flags, probe }: SitePlan): Pro
   const dnsServer = new DnsServer({ ...apisOf(member), allowed: [] });
   await rest.listen({ host, port: restPort });
   await grpc.listen({ host, port: grpcPort });
-  await dnsServer.listen(host, dnsPort);
+  await dnsServer.reserve(host, dnsPort);
+  await dnsServer.open();
   onTestFinished(async () => void (await Promise.all([rest.close(), grpc.close(0), dnsServer.close()])));
 
   const dispatcher = new Agent();

@@ -107,6 +107,8 @@ export class LocalCluster implements ClusterService, Reports {
   drained = false;
   /** Returns the problems with this member's certificate and JWT issuers. The server sets it, because it has both. */
   credentialFindings: () => readonly Finding[] = () => [];
+  /** A healthy report waits for this function, in which the server opens its remaining ports. */
+  beforeReady: (() => Promise<void>) | null = null;
   /** The server sets these, because it has the options. */
   readSettings: ReadSettings = { allowsAnonymous: false, servesDns: false, hasLimitedRule: false };
   readonly #context: MemberContext;
@@ -382,6 +384,7 @@ export class LocalCluster implements ClusterService, Reports {
     const fault = outageIn(situation) ?? hangingDisk(situation);
     const isServing = this.#parts.founding.isServing && !has(findings, 'level-too-low');
     const isHealthy = isServing && !this.drained && !rejoins && fault === null;
+    if (isHealthy && this.beforeReady) await this.beforeReady();
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',
       ...(reason === null ? {} : { reason, findings }),

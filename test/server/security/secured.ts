@@ -60,6 +60,8 @@ export async function startSecured(flags: Record<string, string> = {}) {
   const logger = pino({ level: 'debug' }, { write: (line) => void lines.push(line) });
   const { member, stop } = await serveMember(readOptions({ flags: all, environment: {} }), logger);
   await waitFor(() => member.registry.catchUp().then(() => true as const), { what: 'a leader' });
+  // The first healthy report opens the DNS port.
+  await member.cluster.health();
   const url = `https://127.0.0.1:${restPort}`;
   return {
     url,

@@ -33,7 +33,7 @@ const maxConnections = 512;
 /** UDP queries wait in this buffer of the kernel while the event loop is busy. */
 const receiveBufferBytes = 1024 * 1024;
 
-/** How long a query waits for a member that is not ready. After SERVFAIL a client asks the next member at once, and not after seconds. */
+/** How long a query waits for a member that no longer serves. After SERVFAIL a client can ask the next member at once. */
 const waitMs = 100;
 
 const lengthBytes = 2;
@@ -43,7 +43,9 @@ export class DnsServer {
   readonly #pipeline: Pipeline;
   readonly #cluster: DnsCluster;
   readonly #isAllowed: (address: string) => boolean;
-  readonly #tcp: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void this.#serveTcp(socket));
+  readonly #tcp: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
+    this.#opening ? void this.#serveTcp(socket) : socket.destroy(),
+  );
   readonly #connections = new Set<Socket>();
   readonly #udp = new UdpPort({
     recvBufferSize: receiveBufferBytes,
@@ -53,6 +55,7 @@ export class DnsServer {
   });
   /** The pipeline needs a socket for each call. This one stands in for all UDP queries. */
   readonly #unconnected = new Socket();
+  #opening: Promise<void> | null = null;
 
   constructor(options: DnsOptions) {
     const connections = Math.min(
@@ -65,12 +68,24 @@ export class DnsServer {
     this.#isAllowed = options.allowed.length > 0 ? inNetworks(options.allowed) : () => true;
   }
 
-  /** @returns the port. @throws if it cannot be used */
-  async listen(host: string, wanted: number): Promise<number> {
+  /**
+   * Takes the port for TCP, so that no other member starts with it. Connections are closed at once until `open` is called.
+   * @returns the port
+   * @throws if the port cannot be used
+   */
+  async reserve(host: string, wanted: number): Promise<number> {
     await once(this.#tcp.listen(wanted, host), 'listening');
-    const { address, port } = this.#tcp.address() as AddressInfo;
-    await this.#udp.listen(address, port);
-    return port;
+    return (this.#tcp.address() as AddressInfo).port;
+  }
+
+  /** Begins to answer on the reserved port. It is idempotent. @throws if the port cannot be used for UDP */
+  async open(): Promise<void> {
+    if (this.#pipeline.isClosing) return;
+    if (!this.#opening) {
+      const { address, port } = this.#tcp.address() as AddressInfo;
+      this.#opening = this.#udp.listen(address, port);
+    }
+    await this.#opening;
   }
 
   /** Serves one query at a time, so that a client that does not read its responses cannot fill the memory. */

@@ -106,7 +106,8 @@ export async function serveDns(member: Member, allowed: readonly string[] = [], 
   const apis = apisOf(member);
   const memberAddresses = () => ['http://10.0.9.1:8500', 'http://10.0.9.1:8510', 'https://node-3.test:8500', ''];
   const server = new DnsServer({ ...apis, memberAddresses, compat: { ...apis.compat, datacenter }, allowed });
-  const port = await server.listen(host, (await freePorts(1))[0] ?? 0);
+  const port = await server.reserve(host, (await freePorts(1))[0] ?? 0);
+  await server.open();
   /** @returns the first response */
   const send = async (packets: readonly Buffer[], from = host): Promise<Buffer> => {
     const socket = createSocket('udp4').bind(0, from);
