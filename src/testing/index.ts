@@ -1,26 +1,10 @@
 /** Entry point of `chora-manifest/testing`: a registry for the tests of services that use one. */
 
-import type { AddressInfo } from 'node:net';
-import { pino } from 'pino';
-import { memoryStorage } from '../consensus/storage/memory-files.ts';
-import { MemoryNetwork } from '../consensus/transport/memory-transport.ts';
-import { Member } from '../member/member.ts';
-import { createGrpcServer } from '../server/api/grpc/server.ts';
-import { PrometheusMetrics } from '../server/api/metrics/metrics.ts';
-import { createRestServer } from '../server/api/rest/server.ts';
-import { readOptions } from '../server/config/options.ts';
-import { compatOf, settingsOf } from '../server/serve-member.ts';
-import { systemRandom } from '../shared/base/runtime/system-facilities.ts';
-import { ProbeProcess } from '../shared/probes/probe-process.ts';
-import { MovableClock } from './movable-clock.ts';
+import { TestCluster } from './test-cluster.ts';
+import { host, tickMs } from './test-member.ts';
 import { type RegionInstance, type RegionOptions, TestRegions } from './test-regions.ts';
 
 export type { RegionInstance, RegionOptions };
-
-const host = '127.0.0.1';
-
-/** The interval at which the registry checks for expired leases. */
-const tickMs = 100;
 
 export interface TestRegistryOptions {
   /** Bearer token that writes need; none by default. */
@@ -46,62 +30,35 @@ export interface TestRegistry {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** A test registry in the process of the test, which can also fail. */
+export interface LocalTestRegistry extends TestRegistry {
+  /** Restarts the registry with its data, and ends all watches. Instances are `unknown` until their next heartbeat. */
+  restart(): Promise<void>;
+  /**
+   * Ends all watches, and rejects every request with `service_unavailable` until `during` has ended. No lease ages in this
+   * time. If the clock moves by more than 60 s meanwhile, the outage ends like a restart.
+   * @returns the result of `during`
+   */
+  outage<Result>(during: () => Result | Promise<Result>): Promise<Result>;
+}
+
 /**
  * Starts an empty registry in this process, with its data in memory. It is one member of the real registry, so it validates,
  * expires and responds in the same way; only its own instance of the service `manifest` is missing.
  * It also works while a test replaces the timers, because the server imports `setImmediate` from node:timers.
  */
-export async function startTestRegistry({ authToken }: TestRegistryOptions = {}): Promise<TestRegistry> {
-  const clock = new MovableClock();
-  const logger = pino({ level: 'silent' });
-  const metrics = new PrometheusMetrics();
-  const options = readOptions({ flags: { 'tick-ms': String(tickMs) }, environment: {} });
-  const member = await Member.start(
-    { ...settingsOf(options), restAddress: '', grpcAddress: '' },
-    {
-      clock,
-      random: systemRandom,
-      storage: memoryStorage(),
-      transport: new MemoryNetwork((delayMs, deliver) => clock.after(delayMs, deliver)).transport(options.nodeId),
-      probes: new ProbeProcess([], logger),
-      logger,
-      metrics,
-    },
-  );
-  const { registry, cluster } = member;
-  metrics.watchServices(cluster);
-  metrics.watchServiceStates(registry);
-  const compat = compatOf(member, options);
-  const apis = {
-    registry,
-    cluster,
-    compat,
-    locks: member.locks,
-    sources: member.sources,
-    tokens: registry.tokens,
-    audit: member.audit,
-    authToken: authToken ?? null,
-    passTokenOn: false,
-    logger,
-    metrics,
-  };
-  const rest = createRestServer(apis);
-  const grpc = createGrpcServer(apis);
-  await rest.listen({ host, port: 0 });
-  const grpcPort = await grpc.listen({ host, port: 0 });
-  while ((await cluster.health()).status !== 'healthy') await clock.advance(tickMs);
-
-  const regions = new TestRegions(member.sources);
-  const close = async () => {
-    await Promise.all([rest.close(), grpc.close(0)]);
-    await member.stop();
-  };
+export async function startTestRegistry({ authToken }: TestRegistryOptions = {}): Promise<LocalTestRegistry> {
+  const cluster = await TestCluster.start(authToken ?? null);
+  const regions = new TestRegions(() => cluster.sources);
+  const close = (): Promise<void> => cluster.close();
   return {
-    url: `http://${host}:${(rest.server.address() as AddressInfo).port}`,
-    grpcAddress: `${host}:${grpcPort}`,
+    url: `http://${host}:${cluster.ports.rest}`,
+    grpcAddress: `${host}:${cluster.ports.grpc}`,
     // Two extra ticks let the registry notice a lease that ends at the very end of this time.
-    advance: (durationMs) => clock.advance(durationMs + 2 * tickMs),
+    advance: (durationMs) => cluster.clock.advance(durationMs + 2 * tickMs),
     setRegion: (name, instances, regionOptions) => regions.set(name, instances, regionOptions),
+    restart: () => cluster.restart(),
+    outage: (during) => cluster.outage(during),
     close,
     [Symbol.asyncDispose]: close,
   };

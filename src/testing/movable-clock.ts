@@ -8,7 +8,7 @@ const iterationsPerTimer = 8;
 /** The most that the clock may run past a due timer. Any further delay counts as a pause of the process. */
 const maxLateMs = 50;
 
-const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
+export const nextIteration = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 interface Timer {
   readonly atMs: number;
@@ -31,10 +31,12 @@ export class MovableClock implements Clock {
   #pausedMs = 0;
   /** Whether work was scheduled for the next iteration of the event loop. */
   #isBusy = false;
+  /** The monotonic time at which `hold` has stopped the clock. */
+  #heldAtMs: number | null = null;
 
   monotonicMs(): number {
     const nowMs = this.#source.monotonicMs() + this.#aheadMs - this.#pausedMs;
-    const excessMs = Math.max(0, nowMs - maxLateMs - (this.#next()?.atMs ?? nowMs));
+    const excessMs = Math.max(0, nowMs - (this.#heldAtMs ?? (this.#next()?.atMs ?? nowMs) + maxLateMs));
     this.#pausedMs += excessMs;
     return nowMs - excessMs;
   }
@@ -63,6 +65,10 @@ export class MovableClock implements Clock {
 
   /** Moves the clock from timer to timer, so everything happens in the same order as if the time had passed. */
   async advance(durationMs: number): Promise<void> {
+    if (this.#heldAtMs !== null) {
+      this.#aheadMs += durationMs;
+      return;
+    }
     const untilMs = this.monotonicMs() + durationMs;
     for (let next = this.#next(); next && next.atMs <= untilMs; next = this.#next()) {
       this.#moveTo(next.atMs);
@@ -74,6 +80,20 @@ export class MovableClock implements Clock {
       this.#isBusy = false;
     }
     this.#moveTo(untilMs);
+  }
+
+  /** Stops the monotonic clock and its timers until `release`. Only the wall clock moves meanwhile. */
+  hold(): void {
+    this.#heldAtMs = this.monotonicMs();
+  }
+
+  release(): void {
+    const nowMs = this.monotonicMs();
+    this.#heldAtMs = null;
+    for (const timer of this.#timers) {
+      timer.cancel();
+      this.#runIn(Math.max(1, timer.atMs - nowMs), timer);
+    }
   }
 
   #next(): Timer | null {
@@ -88,6 +108,7 @@ export class MovableClock implements Clock {
 
   #runIn(delayMs: number, timer: Timer): void {
     timer.cancel = this.#source.after(delayMs, () => {
+      if (this.#heldAtMs !== null) return;
       const leftMs = timer.atMs - this.monotonicMs();
       if (leftMs > maxLateMs) this.#runIn(leftMs, timer);
       else this.#run(timer);

@@ -12,17 +12,18 @@ export interface RegionOptions {
 
 /** Writes the copies of other regions into a test registry, as `sync manifest` does in a real one. */
 export class TestRegions {
-  readonly #sources: SourceService;
+  readonly #sources: () => SourceService;
   /** The copies that each region was given last. */
   readonly #written = new Map<string, readonly SourceInstance[]>();
 
-  constructor(sources: SourceService) {
+  /** @param sources returns the service of the current member, which a restart replaces */
+  constructor(sources: () => SourceService) {
     this.#sources = sources;
   }
 
   /** @throws RegistryError if the registry refuses the region or one of its instances */
   async set(name: string, instances: readonly RegionInstance[], { distance }: RegionOptions = {}): Promise<void> {
-    const { lease_id } = await this.#sources.open({
+    const { lease_id } = await this.#sources().open({
       name,
       kind: 'manifest',
       holder_id: 'regions-of-the-test-registry',
@@ -34,14 +35,14 @@ export class TestRegions {
     const ended = (this.#written.get(name) ?? []).filter((copy) => !wanted.has(`${copy.name}/${copy.id}`));
     this.#written.set(name, [...ended, ...copies]);
     for (const put of pagesOf(copies)) {
-      const [refusal] = (await this.#sources.change({ name, lease_id, put })).refused;
+      const [refusal] = (await this.#sources().change({ name, lease_id, put })).refused;
       if (refusal) throw new RegistryError('validation_error', `${refusal.name}/${refusal.id}: ${refusal.message}`);
     }
     for (const remove of pagesOf(ended.map((copy) => ({ name: copy.name, id: copy.id })))) {
-      await this.#sources.change({ name, lease_id, remove });
+      await this.#sources().change({ name, lease_id, remove });
     }
     this.#written.set(name, copies);
-    await this.#sources.change({ name, lease_id, in_sync: true });
+    await this.#sources().change({ name, lease_id, in_sync: true });
   }
 }
 

@@ -1,4 +1,5 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { setTimeout as delay } from 'node:timers/promises';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
@@ -41,6 +42,61 @@ test('a test registry expires leases when its clock is moved forward', async () 
   expect(await status()).toEqual(['unhealthy']);
   await registry.advance(30_000);
   expect(await status()).toEqual([]);
+});
+
+describe.each(['REST', 'gRPC'])('for a client of %s', (protocol) => {
+  const billing = { name: 'billing', id: 'billing-1', version: '1.0.0', interfaces: { CLI: 'billing' } };
+
+  async function start() {
+    onTestFinished(stopRealTime());
+    const registry = await startTestRegistry();
+    const client = protocol === 'REST' ? new ManifestClient(registry.url) : new GrpcClient(registry.grpcAddress);
+    onTestFinished(() => {
+      client.close();
+      return registry.close();
+    });
+    await client.register(billing);
+    return { registry, client };
+  }
+
+  test('a restart of a test registry makes an instance unknown until its next heartbeat', async () => {
+    const { registry, client } = await start();
+    await registry.restart();
+    expect(await client.list()).toMatchObject([{ status: 'unknown', presumed: 'up' }]);
+    await client.heartbeat({ name: 'billing', id: 'billing-1' });
+    expect(await client.list()).toMatchObject([{ status: 'up' }]);
+  });
+
+  test('a test registry rejects requests during an outage, and returns even if the test throws', async () => {
+    const { registry, client } = await start();
+    await expect(registry.outage(() => client.list())).rejects.toMatchObject({ code: 'service_unavailable' });
+    expect(await client.list()).toMatchObject([{ status: 'up' }]);
+  });
+});
+
+test('a test registry takes the instances of a region before and after a restart', async () => {
+  await using registry = await startTestRegistry();
+  using client = new ManifestClient(registry.url);
+  const copy = (id: string) => ({ name: 'billing', id, version: '1.0.0', interfaces: { CLI: 'billing' } });
+  await registry.setRegion('us', [copy('a')]);
+  await registry.restart();
+  await registry.setRegion('us', [copy('b')]);
+  expect(await client.getInstances('billing', { datacenter: 'us' })).toMatchObject([{ id: 'us-b', status: 'up' }]);
+});
+
+test('the clock of a test registry follows real time again after an outage', async () => {
+  await using registry = await startTestRegistry();
+  using client = new ManifestClient(registry.url);
+  await registry.outage(() => delay(300));
+  const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 };
+  await client.register({ name: 'billing', version: '1.0.0', interfaces: { CLI: 'billing' }, ttl });
+  await expect.poll(() => client.list()).toEqual([]);
+});
+
+test('a test registry can be closed during an outage', async () => {
+  const registry = await startTestRegistry();
+  await registry.outage(() => registry.close());
+  await expect(fetch(registry.url)).rejects.toThrow();
 });
 
 test('a test registry accepts writes after its process was paused, as at a breakpoint', async () => {

@@ -226,7 +226,7 @@ test('a filter does not fall through to another environment', async () => {
 
 test('the nearest region is chosen among the instances that the caller reaches', async () => {
   await apis.registry.register({ ...instanceOf([31, 'far', 'production']), permanent: true });
-  await new TestRegions(apis.secured.member.sources).set('us', [instanceOf([32, 'far', 'staging'])] as never);
+  await new TestRegions(() => apis.secured.member.sources).set('us', [instanceOf([32, 'far', 'staging'])] as never);
   for (const [environment, numbers] of [
     [undefined, [31]],
     ['staging', [32]],
@@ -238,7 +238,7 @@ test('the nearest region is chosen among the instances that the caller reaches',
 });
 
 test("an outage of a peer region's production moves no calls to its staging", async () => {
-  const regions = new TestRegions(apis.secured.member.sources);
+  const regions = new TestRegions(() => apis.secured.member.sources);
   const [live, ofStaging] = [instanceOf([41, 'remote', 'production']), instanceOf([42, 'remote', 'staging'])];
   async function expectFromPeer(numbers: readonly number[], headers?: Headers): Promise<void> {
     for (const datacenter of ['nearest', 'ap', '*'])

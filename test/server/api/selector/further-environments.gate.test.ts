@@ -93,7 +93,7 @@ test.each([
 });
 
 test('the copies of another region pass the same test', async () => {
-  await new TestRegions(apis.secured.member.sources).set(
+  await new TestRegions(() => apis.secured.member.sources).set(
     'us',
     [instanceAt(1, 'far'), instanceAt(3, 'far')].map(({ permanent: _, ...copy }) => copy),
   );

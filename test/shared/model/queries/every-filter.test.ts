@@ -74,7 +74,7 @@ beforeAll(async () => {
     ttl: { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 },
     candidate: true,
   });
-  await new TestRegions(sources).set('us', [{ ...common, name: 'copied', id: 'three' }]);
+  await new TestRegions(() => sources).set('us', [{ ...common, name: 'copied', id: 'three' }]);
   clients = { REST: new RestClient(apis.url), gRPC: new GrpcClient(apis.grpcAddress) };
   return async () => {
     for (const client of Object.values(clients)) await client.close();

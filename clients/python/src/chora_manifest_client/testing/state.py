@@ -329,8 +329,7 @@ class State:
             self.journal.add("restarted", time_text(self.now()), self.revision)
             for key in list(self._beats):
                 record = self.instances[key]
-                is_presumed = record["status"] == "up" or (record["status"] == "unhealthy" and "checks" not in record)
-                presumption = {"presumed": record["status"]} if is_presumed else {}
+                presumption = {} if record["status"] == "unknown" else {"presumed": record["status"]}
                 self._change("status", {**record, "status": "unknown", **presumption})
                 self._beats[key] = self.now()
             self.claims.postpone(math.inf)
