@@ -26,7 +26,7 @@ export interface TrafficRow {
   readonly consul: Exclude<CheckStatus, 'unknown'>;
   /** Prometheus scrapes every instance, because the metrics of a failing instance matter most. */
   readonly prometheus: Choice;
-  /** The tools `find_capability` and `wait_for`, and the MCP registry's list of servers. */
+  /** The tool `find_capability`, and the MCP registry's list of servers. `wait_for` chooses alike among those that are `up`. */
   readonly mcp: Choice;
 }
 

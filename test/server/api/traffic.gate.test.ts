@@ -96,6 +96,8 @@ interface Way {
   addresses(names: readonly string[]): Promise<readonly (readonly string[])[]>;
   /** The interface returns a single instance of those that qualify. */
   readonly returnsOne?: true;
+  /** A wait accepts no presumed instance. */
+  readonly isWait?: true;
 }
 
 const each = (addressesOf: (name: string) => Promise<readonly string[]>) => (names: readonly string[]) =>
@@ -172,6 +174,7 @@ const ways: Record<TrafficInterface, Record<string, Way>> = {
       addresses: (names) => askAgent(names, 'find_capability', (task) => ({ task })),
     },
     wait_for: {
+      isWait: true,
       returnsOne: true,
       addresses: (names) => askAgent(names, 'wait_for', (service) => ({ service, timeout_seconds: 0 })),
     },
@@ -187,11 +190,11 @@ const ways: Record<TrafficInterface, Record<string, Way>> = {
 
 test.each(
   trafficInterfaces.flatMap((through) => Object.entries(ways[through]).map((way) => [through, ...way] as const)),
-)('%s (%s) returns the instances that the table names', async (through, _, { addresses, returnsOne }) => {
+)('%s (%s) returns the instances that the table names', async (through, _, { addresses, returnsOne, isWait }) => {
   const found = await addresses(services.map(({ name }) => name));
   for (const [at, { name, has }] of services.entries()) {
     const returned = [...new Set(found[at]?.map(stateAt))].sort();
-    const allowed = expected(has, through).sort();
+    const allowed = expected(has.filter((state) => !isWait || state !== 'presumed'), through).sort();
     if (returnsOne && allowed.length > 1)
       expect(
         allowed.map((state) => [state]),

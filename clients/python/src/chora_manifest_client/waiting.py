@@ -61,12 +61,18 @@ class Resolution:
         """``found`` has the instances of each service, or ``None`` if they are not known."""
         self.records: dict[str, ServiceRecord] = {}
         self.waiting: dict[str, str] = {}
+        self._presumed: list[ServiceRecord] = []
         for name, instances in found.items():
-            best = rotation.choose(instances) if instances and meant_by_name(instances) else None
-            if best is not None and is_taken_as_up(best):
-                self.records[name] = copy.deepcopy(best)
+            meant = meant_by_name(instances or ())
+            if up := [record for record in meant if record["status"] == "up"]:
+                self.records[name] = copy.deepcopy(rotation.choose(up))
+            elif meant:
+                best = rotation.choose(meant)
+                self.waiting[name] = best["status"]
+                if is_taken_as_up(best):
+                    self._presumed.append(best)
             else:
-                self.waiting[name] = UNCHECKED if instances is None else best["status"] if best else MISSING
+                self.waiting[name] = UNCHECKED if instances is None else MISSING
 
     def not_ready(self, suffix: str, refusals: Iterable[str], problem: Exception | None = None) -> DependenciesNotReadyError:
         """One error for all services that are not up. ``refusals`` has a result of ``refusal_of`` for each of them."""
@@ -74,9 +80,12 @@ class Resolution:
         cause = f" ({problem})" if problem is not None else ""
         is_outage = all(status == UNCHECKED for status in self.waiting.values())
         advice = "Check the registry and its address" if is_outage else "Start these services, or check the names"
+        if len(self._presumed) == len(self.waiting):
+            advice = "Try again"
+        notes = "".join([*map(_presumption_note, self._presumed), *refusals])
         error = DependenciesNotReadyError(
             "dependencies_not_ready",
-            f"Not ready{suffix}: {reasons}{cause}. {advice}.{''.join(refusals)}",
+            f"Not ready{suffix}: {reasons}{cause}. {advice}.{notes}",
             field="names",
             value=list(self.waiting),
             details={"waiting": dict(self.waiting), "ready": list(self.records)},
@@ -87,6 +96,17 @@ class Resolution:
 
 
 _REASONS = {MISSING: "is not registered", UNCHECKED: "could not be looked up"}
+
+
+def _presumption_note(record: ServiceRecord) -> str:
+    """Says when an instance that only keeps its traffic will be up. The text begins with a space."""
+    state = f" The instance {record['name']}/{record['id']} is unknown since the registry restarted, and keeps its traffic."
+    if "source" in record:
+        return f"{state} It is up again when the source {record['source']} confirms it."
+    awaited = [check for check in record.get("checks", ()) if check["status"] == "unknown"]
+    seconds = max((check["interval"] for check in awaited), default=record["ttl"]["heartbeat_interval"])
+    observation = "heartbeat" if all(check["type"] == "ttl" for check in awaited) else "check"
+    return f"{state} If it still runs, its next {observation} is due within {seconds:g} s."
 
 
 class Wait:

@@ -1,3 +1,4 @@
+import { isUp, presumptionNote } from '../../../shared/model/presumptions.ts';
 import semver from 'semver';
 import { nearestRecords } from '../../../shared/model/regions/nearest.ts';
 import { chosenRecords } from '../../../shared/model/traffic.ts';
@@ -20,7 +21,9 @@ type Wanted = Pick<InstanceFilter, 'version' | 'environment' | 'datacenter'>;
 
 /** Returns the result of `wait_for`: an instance as soon as one is up, or what is registered when the time is over. */
 export async function waitFor(reader: McpReader, name: string, wanted: Wanted, timeoutMs: number): Promise<ToolOutput> {
-  const chosen = await instanceThatIsUp(reader, name, wanted, timeoutMs);
+  const running = await runningAfterWait(reader, name, wanted, timeoutMs);
+  const usable = chosenRecords(running.filter(isUp), 'mcp');
+  const chosen = usable.find(({ version }) => !isPreRelease(version)) ?? usable[0];
   // The counts must describe the region that `nearest` has chosen with the filters of the wait.
   const isChosenRegion = chosen && wanted.datacenter === nearestDatacenter;
   const datacenter = isChosenRegion ? chosen.datacenter : wanted.datacenter;
@@ -33,6 +36,8 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
   const counts = { ...versionsOf(present), ...copyAgeOf(found) };
   if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...counts };
   const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };
+  const note = presumptionNote(running);
+  if (note) return { ...waiting, hint: `${note} Call wait_for again.` };
   if (all.length > 0)
     return { ...waiting, hint: (!wanted.environment && refusalOf({ found, reached })) || hintFor(present, wanted) };
   return {
@@ -47,21 +52,22 @@ function including(environment: string | undefined): InstanceFilter {
   return isFurther(environment) ? { include_environment: environment } : {};
 }
 
-async function instanceThatIsUp(
+/** Waits until an instance is up or the time is over, and returns the instances that are up or presumed. */
+async function runningAfterWait(
   reader: McpReader,
   name: string,
   wanted: Wanted,
   timeoutMs: number,
-): Promise<InstanceRecord | undefined> {
+): Promise<readonly InstanceRecord[]> {
   // No filter selects the instances that are up or presumed, so this function chooses the nearest region among them.
   const isNearest = wanted.datacenter === nearestDatacenter;
   const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
   const untilMs = performance.now() + timeoutMs;
   for (let result = await findReached(reader, query); ;) {
-    const running = meantByName(result.reached).filter(isTakenAsUp);
-    const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
+    const everywhere = meantByName(result.reached).filter(isTakenAsUp);
+    const running = isNearest ? nearestRecords(everywhere) : everywhere;
     const waitMs = Math.floor(untilMs - performance.now());
-    if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
+    if (running.some(isUp) || waitMs <= 0) return running;
     if (reader.signal.aborted) throw stopping();
     result = await findReached(reader, query, { longPoll: { after: result.found.revision, waitMs } });
   }
