@@ -13,7 +13,7 @@ import { markdownTable } from './markdown.ts';
 const stateNames: Readonly<Record<TrafficState, string>> = {
   up: 'up',
   warning: 'up, with a warning',
-  presumed: 'presumed up',
+  presumed: 'presumed',
   unknown: 'unknown',
   unchecked: 'never checked',
   unhealthy: 'unhealthy',

@@ -6,7 +6,7 @@ test.each([
   ['maintenance', 'true', 'false', 'maintenance ended'],
   ['warning', 'false', 'true', 'warning began'],
   ['presumed', 'up', 'unhealthy', 'now presumed unhealthy'],
-  ['presumed', 'up', '', 'no longer presumed up'],
+  ['presumed', 'up', '', 'no longer presumed to run'],
   ['weight', '100', '5', null],
 ])('words a change of %s from "%s" to "%s"', (field, before, after, phrase) => {
   expect(phraseOf({ field, before, after })).toBe(phrase);

@@ -114,7 +114,7 @@ describeInBrowser('what the web UI knows about a service', () => {
       JSON.stringify({ ...JSON.parse(text), began_at: at, statements, current_facts: undefined }),
     );
     await page.reload();
-    await page.locator('.service-instances').getByRole('cell', { name: 'presumed up' }).waitFor();
+    await page.locator('.service-instances').getByRole('cell', { name: 'unknown, keeps its traffic' }).waitFor();
     await page
       .locator('.why')
       .getByText(/^It ended at \d\d:\d\d:\d\d\.$/)

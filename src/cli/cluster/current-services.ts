@@ -2,7 +2,7 @@ import { upToDateMs } from '../../member/log/replicated-log.ts';
 import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { Overview } from '../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
-import { servingOf } from '../../shared/model/verdict.ts';
+import { presumedOf, servingOf } from '../../shared/model/verdict.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
@@ -83,6 +83,7 @@ function withoutMembers(overview: Overview, members: ServiceSummary | undefined)
       0,
       instances_serving - (members.verdict ? servingOf(members.verdict) : members.instances_up),
     ),
+    instances_presumed: Math.max(0, (overview.instances_presumed ?? 0) - presumedOf(members.verdict)) || undefined,
     instances_unknown: Math.max(0, instances_unknown - members.instances_unknown),
     instances_lost: Math.max(0, instances_lost - lost),
   };

@@ -3,6 +3,7 @@ import { writeLocally } from '../../shared/base/text/phrases.ts';
 import { describeNotChecked, nameNotChecked } from '../../shared/model/checks/not-checked-texts.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../shared/model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../shared/model/overview.ts';
+import { presumedText } from '../../shared/model/presumptions.ts';
 import { troubleClauses } from '../../shared/model/trouble.ts';
 import type { DrainedInstance } from '../../shared/model/verdict.ts';
 import { type Column, paint, printable, renderTable } from './output.ts';
@@ -29,11 +30,13 @@ export function renderOverview(overview: Overview, colour: boolean): string {
     instances,
     instances_up,
     instances_serving = instances_up,
+    instances_presumed: presumed = 0,
     failed_regions,
     problems,
     problems_total,
   } = overview;
-  const up = `${instances_serving} of ${instances + (overview.instances_lost ?? 0)} instances up`;
+  const kept = presumed > 0 ? `, ${presumed} ${presumedText(presumed)}` : '';
+  const up = `${instances_serving - presumed} of ${instances + (overview.instances_lost ?? 0)} instances up${kept}`;
   const nodes = [renderSilences, renderNodeProblems, renderDrainedNodes].map((each) => each(overview, colour)).join('');
   const notes = renderNotes(overview);
   const none = overview.vanished_services?.length ? 'no other service' : 'no service';
@@ -126,9 +129,10 @@ function renderSince(since: string, at: string): string {
   return formatDuration((Date.parse(at) - Date.parse(since)) / 1_000, 'compact');
 }
 
-/** Mentions the instances of which the registry has no current evidence, as after a restart of the registry. */
-function renderUnknown({ instances_unknown: unknown, problems_total }: Overview): string {
-  if (!unknown || problems_total > 0) return '';
+/** Mentions the instances of which the registry has no current evidence, and that do not serve. */
+function renderUnknown({ instances_unknown, instances_presumed = 0 }: Overview): string {
+  const unknown = instances_unknown - instances_presumed;
+  if (!(unknown > 0)) return '';
   return `, ${unknown} ${unknown === 1 ? 'is unknown and waits for its' : 'are unknown and wait for their'} next heartbeat or check`;
 }
 
@@ -148,7 +152,7 @@ function problemColumns({ at, environment }: Overview): readonly Column<Problem>
       value: (problem) => problemText(problem, environment),
       colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
     },
-    { title: 'UP', value: servingText },
+    { title: 'UP', value: upText },
     {
       title: 'FOR',
       value: ({ since }) => (since === null ? '?' : renderSince(since, at)),
@@ -158,8 +162,8 @@ function problemColumns({ at, environment }: Overview): readonly Column<Problem>
 }
 
 /** The total includes the lost and the stopped instances: they are no longer registered, but nothing has replaced them. */
-function servingText({ verdict: { serving, served_before }, instances, instances_expired }: Problem): string {
-  return `${serving} of ${served_before ?? Math.max(serving, instances + instances_expired)}`;
+function upText({ verdict: { serving, presumed = 0, served_before }, instances, instances_expired }: Problem): string {
+  return `${serving - presumed} of ${served_before ?? Math.max(serving, instances + instances_expired)}`;
 }
 
 function dependentsOf({ dependents, dependents_total: total }: Problem): string {

@@ -45,7 +45,9 @@ const columns: readonly Column<InstanceRecord>[] = [
   {
     title: 'STATUS',
     value: ({ status, presumed, draining }) =>
-      [status, presumed && `presumed-${presumed}`, draining && 'draining'].filter(Boolean).join(),
+      [status, presumed && (presumed === 'unhealthy' ? 'presumed-unhealthy' : 'keeps-traffic'), draining && 'draining']
+        .filter(Boolean)
+        .join(),
     colour: ({ status, draining }) => (draining && status === 'up' ? 'yellow' : colourOfStatus(status)),
   },
   { title: 'VERSION', value: ({ version }) => version },

@@ -30,7 +30,7 @@ export function stateText({ status, verdict, ...service }: Judged): string {
 }
 
 export function colourOfState({ status, verdict, ...service }: Judged): Colour | null {
-  if (failedNodesText(service)) return 'yellow';
+  if (failedNodesText(service) || verdict?.state === 'presumed') return 'yellow';
   if (!verdict) return colourOfStatus(status);
   if (!verdict.needs_attention) return serves(verdict) ? 'green' : 'dim';
   return (serves(verdict) && !verdict.failing_calls?.total) || verdict.state === 'unknown' ? 'yellow' : 'red';

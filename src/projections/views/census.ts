@@ -17,8 +17,8 @@ import { findEarlierRows } from './verdict/counted-once.ts';
 import { findingNeeds } from './verdict/needs.ts';
 import { mayLackChecks } from './verdict/not-checked.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
-/** The numbers of processes. `notChecked` counts the serving ones that nothing checks. */
-export type Counts = Record<Status | 'serving' | 'notChecked', number>;
+/** The numbers of processes. `notChecked` and `presumed` count only serving ones. */
+export type Counts = Record<Status | 'serving' | 'notChecked' | 'presumed', number>;
 
 /** The processes of one service in one environment. */
 interface Part extends Counts {
@@ -38,7 +38,7 @@ export class Totals {
   readonly notChecked = new Set<string>();
 }
 
-const noCounts = (): Counts => ({ up: 0, unknown: 0, unhealthy: 0, serving: 0, notChecked: 0 });
+const noCounts = (): Counts => ({ up: 0, unknown: 0, unhealthy: 0, serving: 0, notChecked: 0, presumed: 0 });
 const countFields = Object.keys(noCounts()) as (keyof Counts)[];
 const none: readonly string[] = [];
 const censuses = new WeakMap<ReadonlyCatalog, Census>();
@@ -167,6 +167,7 @@ export function* countingAmong(service: ListedService | undefined, covers: Cover
     if (!covers(environment)) continue;
     counts.serving += tally.serving - tally.repeats;
     counts.notChecked += tally.notChecked;
+    counts.presumed += tally.presumed;
   }
   for (const { status } of findEarlierRows(service, covers)) counts[status]--;
   return counts;

@@ -93,6 +93,7 @@ export function* makingOverview(
     instances_unhealthy: counts.unhealthy,
     instances_unknown: counts.unknown,
     instances_serving: counts.serving,
+    ...(counts.presumed > 0 && { instances_presumed: counts.presumed }),
     failed_regions,
     ...(silences.length > 0 && { silences }),
     ...mentioned,

@@ -10,6 +10,7 @@ import { membersService } from '../replicated/members-service.ts';
 import { standsForNodes } from '../replicated/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../replicated/records.ts';
 import { notChecked } from './checks/not-checked.ts';
+import { sinceRestart } from './presumptions.ts';
 import type { EnvironmentVerdict, FailingCalls, Failure, VacancyGroup, Verdict } from './responses/verdict.ts';
 import type { Caller } from './selector/caller.ts';
 import { isWithin, type Placed, reachOf } from './selector/reach.ts';
@@ -48,6 +49,8 @@ export const verdictStates = {
   restart_overdue: { word: 'stuck in a restart', needsAttention: true, serves: true },
   /** No instance is lost, but callers report that one fails them, or the service itself reaches no others. */
   failing_calls: { word: 'failing calls', needsAttention: true, serves: true },
+  /** The service would be `up` or `remote`, but all instances that serve are only presumed after a restart of the registry. */
+  presumed: { word: 'unknown', needsAttention: false, serves: true },
   /** The service has as many serving instances as before, apart from those that were stopped or drained. */
   up: { word: 'up', needsAttention: false, serves: true },
   /** No local instance has failed or serves, and a peer region serves. */
@@ -156,6 +159,11 @@ export function serves({ state, needs_attention, serving }: EnvironmentVerdict):
   return rowOf(state)?.serves ?? !needs_attention;
 }
 
+/** Returns whether only presumed instances serve, even if the service has a worse state than `presumed`. */
+export function isOnlyPresumed({ state, serving, presumed }: EnvironmentVerdict): boolean {
+  return state === 'presumed' || presumed === serving;
+}
+
 /**
  * Returns the words that follow "billing is", such as "up", "down in production" or "up in the region us". They name the
  * environment only if the service has another state elsewhere.
@@ -164,9 +172,13 @@ export function verdictText(verdict: Verdict): string {
   const { state, environment, region } = verdict;
   const where = environment ? ` in ${environment}` : ' without an environment';
   const words = `${rowOf(state)?.word ?? state}${namesEnvironment(verdict) ? where : ''}`;
-  if (region === undefined) return words + remarkOnChecks(verdict);
+  if (state === 'presumed') {
+    const since = region === undefined ? sinceRestart : `in the region ${region} since a registry restarted`;
+    return `${words} ${since} (keeps its traffic)`;
+  }
+  if (region === undefined) return words + remarkOnEvidence(verdict);
   if (state === 'failed_over') return `${words} to the region ${region}`;
-  return state === 'draining' ? `${words}, and up in the region ${region}` : `${words} in the region ${region}`;
+  return state === 'draining' ? `${words}, and served by the region ${region}` : `${words} in the region ${region}`;
 }
 
 /**
@@ -178,10 +190,13 @@ export function placedVerdictText(verdict: Verdict, own: string = assumedEnviron
   return verdictText(verdict) + (environment === own || namesEnvironment(verdict) ? '' : ` in ${environment}`);
 }
 
-/** The word "up" alone would vouch for instances that nothing observes. */
-function remarkOnChecks({ state, serving, not_checked }: EnvironmentVerdict): string {
-  if (state !== 'up' || !not_checked) return '';
-  return not_checked < serving ? ` (${not_checked} of ${serving} ${notChecked})` : ` (${notChecked})`;
+/** The word "up" alone would vouch for instances that nothing observes, or that were not observed since a restart. */
+function remarkOnEvidence({ state, serving, not_checked, presumed }: EnvironmentVerdict): string {
+  const remarks = [
+    presumed && `${presumed} of ${serving} unknown ${sinceRestart}`,
+    not_checked && (not_checked < serving ? `${not_checked} of ${serving} ${notChecked}` : notChecked),
+  ].filter(Boolean);
+  return state === 'up' && remarks.length > 0 ? ` (${remarks.join(', ')})` : '';
 }
 
 /** Returns whether the words of a verdict are about only one of the service's environments. A preview changes no words on the others. */
@@ -215,22 +230,18 @@ export function startingText({ starting, starting_version, served_before }: Envi
   return `${starting === 1 ? `1 instance${version} is` : `${starting} instances${version} are`} not ready yet${before}`;
 }
 
+type ServingCounts = Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'not_checked' | 'presumed'>;
+
 /** Returns a clause such as "1 of 3 instances is serving". The second number is the usual one, and is stated only if it is greater. */
-export function servingText({
-  serving,
-  served_before: usual,
-  not_checked,
-}: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'not_checked'>): string {
+export function servingText({ serving, served_before: usual, not_checked, presumed }: ServingCounts): string {
   if (usual === 1 && serving === 0) return 'its only instance is not serving';
   const instances = (usual ?? serving) === 1 ? 'instance' : 'instances';
-  const [one, several] = not_checked ? ['counts as', 'count as'] : ['is', 'are'];
+  const [one, several] = not_checked || presumed ? ['counts as', 'count as'] : ['is', 'are'];
   return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? one : several} serving`;
 }
 
 /** Returns `servingText`, or a clause such as "2 of 3 instances fail calls from shop". It says nothing about other callers. */
-export function countClause(
-  counts: Pick<EnvironmentVerdict, 'serving' | 'served_before' | 'not_checked' | 'failing_calls'>,
-): string {
+export function countClause(counts: ServingCounts & Pick<EnvironmentVerdict, 'failing_calls'>): string {
   const { serving, served_before, failing_calls } = counts;
   const failing = countFailing(counts);
   if (failing === 0) return servingText(counts);
@@ -302,6 +313,11 @@ export function usualOf(verdict: Verdict): number {
 /** Returns the number of serving instances in all environments of a verdict. */
 export function servingOf(verdict: Verdict): number {
   return verdictsOf(verdict).reduce((sum, { serving }) => sum + serving, 0);
+}
+
+/** Returns how many of the serving instances in all environments of a verdict are only presumed. */
+export function presumedOf(verdict: Verdict | undefined): number {
+  return verdict ? verdictsOf(verdict).reduce((sum, { presumed = 0 }) => sum + presumed, 0) : 0;
 }
 
 function rowOf(state: string): StateRow | undefined {

@@ -48,7 +48,7 @@ export function servicesOf(
         !isFromElsewhere(verdict, environment) &&
         failingCount(service) === 0 &&
         shareText(service, instances + (problem?.instances_expired ?? 0));
-      const isPlain = verdict.state === 'up' && !verdict.not_checked;
+      const isPlain = verdict.state === 'up' && !verdict.not_checked && !verdict.presumed;
       const state = isPlain && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);
       return [

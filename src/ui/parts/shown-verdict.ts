@@ -8,6 +8,7 @@ import {
   countFailing,
   type EnvironmentVerdict,
   namedEnvironmentOf,
+  presumedOf,
   serves,
   servingOf,
   type Verdict,
@@ -42,6 +43,7 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
   below_minimum: { icon: 'degraded', colour: 'warn' },
   restart_overdue: { icon: 'degraded', colour: 'warn' },
   failing_calls: { icon: 'degraded', colour: 'warn' },
+  presumed: { icon: 'unknown', colour: 'soft' },
   up: { icon: 'up', colour: '' },
   remote: { icon: 'remote', colour: '' },
   stopped: { icon: 'deregistered', colour: 'soft' },
@@ -49,7 +51,8 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
 
 export function shownVerdict(verdict: Verdict): ShownVerdict {
   // A member of a later release can report a state that this page does not know.
-  const look = looks[verdict.state] ?? looks[verdict.needs_attention ? 'degraded' : 'up'];
+  const state = verdict.state === 'presumed' && verdict.region ? 'remote' : verdict.state;
+  const look = looks[state] ?? looks[verdict.needs_attention ? 'degraded' : 'up'];
   return { ...(failsAllCalls(verdict) ? looks.down : look), text: verdictText(verdict) };
 }
 
@@ -101,9 +104,14 @@ export function failingCount({ verdict }: Pick<Judged, 'verdict'>): number {
   return all.reduce((sum, each) => sum + countFailing(each), 0);
 }
 
-/** Returns how many of the serving instances have no alarm. The pictures draw them apart from the others. */
+/** Returns how many of the serving instances have no alarm. */
 export function unalarmedCount(service: Counted): number {
   return servingCount(service) - failingCount(service);
+}
+
+/** Returns how many instances the pictures draw as up. A presumed instance is drawn as unknown. */
+export function upCount(service: Counted): number {
+  return Math.max(0, unalarmedCount(service) - presumedOf(service.verdict));
 }
 
 /** Returns a label such as "2 of 3 serving", or "3 of 3 serving, 2 with failing calls". */

@@ -180,8 +180,8 @@ export const restartMutations: readonly Mutation[] = [
     problem: null,
     title: 'An abandoned restart never needs attention',
     file: 'src/projections/views/verdict/states.ts',
-    search: "evidence.hasOverdueRestart ? 'restart_overdue' : 'up'",
-    replacement: "'up'",
+    search: "if (evidence.hasOverdueRestart) return 'restart_overdue';",
+    replacement: '',
     caughtBy: story('abandoned'),
   },
   {

@@ -128,7 +128,7 @@ test('names the cause of six incidents, even after a later restart of all member
   await waitFor(async () => (await namesRefusal()) || undefined, { timeoutMs: 30_000, what: 'the refused heartbeat' });
 
   await restartAll();
-  expect((await why('bystander')).summary).toMatch(/^bystander is up: .* presumed to be up/);
+  expect((await why('bystander')).summary).toMatch(/^bystander is unknown since the registry restarted/);
 
   for (const [position, [name, [cause, words]]] of Object.entries(incidents).entries()) {
     const expected = { cause, summary: expect.stringContaining(words), began_at: found.get(name)?.began_at };

@@ -264,6 +264,15 @@ test('the overview names each interface that has no instance of a service to ret
   }
 });
 
+test('a dependency that is only presumed is not ready', async () => {
+  const readiness = [];
+  for (const name of ['svcpresumedpresumed', 'svcuppresumed']) {
+    await running.register('dependent', 'only', '127.0.0.1:80', { metadata: { dependencies: [name] } });
+    readiness.push((await get('/v1/services/dependent/dependencies')).ready);
+  }
+  expect(readiness).toEqual([false, true]);
+});
+
 test('a command is not reported for DNS, and does not stand in for an instance with a port', async () => {
   const unserved = async () => (await client.overview()).problems.find(({ service }) => service === 'tool')?.unserved;
   await running.register('tool', 'command', '', { interfaces: { CLI: 'tool' } });
@@ -332,7 +341,7 @@ describe('in a record and in its copy', () => {
     await copy([[alone('unhealthy'), 'svcpresumedpresumed', 'us-svcpresumedpresumed-presumed']]);
     const { ask } = await connectAgent(`${running.url}/mcp`);
     const result = await ask('get_service', { service: 'svcpresumedpresumed', datacenter: 'us' });
-    expect(result.other_regions).toEqual([{ datacenter: 'local', instances_up: 1 }]);
+    expect(result.other_regions).toEqual([{ datacenter: 'local', instances_up: 0, instances_unknown_with_traffic: 1 }]);
   });
 
   test('a copy follows its original from each state to each other state', async () => {

@@ -34,7 +34,7 @@ class InstanceFilters(ChoiceFilters, total=False):
 
     Attributes:
         status: ``up``, ``unhealthy`` or ``unknown``. ``serving`` selects the instances to call: those that are up or
-            presumed up, and do not drain.
+            presumed, and do not drain.
         tag: one tag, or several that must all be present.
         dependency: only instances that depend on this service.
         environment: only instances in exactly this environment, such as ``production`` or ``staging-qa``.

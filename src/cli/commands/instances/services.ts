@@ -4,7 +4,7 @@ import { inParallel } from '../../../shared/base/in-parallel.ts';
 import { namesWith } from '../../../shared/model/advice/advice-text.ts';
 import { serviceFilters } from '../../../shared/model/queries/query-parameters.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { countText, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
+import { countText, presumedOf, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
@@ -29,7 +29,10 @@ const readsAtOnce = 8;
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'STATUS', value: stateText, colour: colourOfState },
-  { title: 'UP', value: ({ instances_up, verdict }) => String(verdict ? servingOf(verdict) : instances_up) },
+  {
+    title: 'UP',
+    value: ({ instances_up, verdict }) => String(verdict ? servingOf(verdict) - presumedOf(verdict) : instances_up),
+  },
   { title: 'UNHEALTHY', value: ({ instances_unhealthy }) => String(instances_unhealthy) },
   { title: 'UNKNOWN', value: ({ instances_unknown }) => String(instances_unknown) },
   { title: 'DRAINING', value: ({ instances_draining }) => String(instances_draining) },

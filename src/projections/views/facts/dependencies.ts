@@ -116,8 +116,11 @@ function describeTrouble(scene: Scene, verdict: EnvironmentVerdict): State {
 function describeServing({ rosters, nowMs, verdict: own }: Scene, name: string, verdict: Verdict): State | undefined {
   const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
   const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
-  if (failedMs > nowMs - shortlyMs) return { ...phrase`up, after a failure at ${timeOf(failedMs)}`, isOver: true };
-  return own.needs_attention && verdict.not_checked ? { text: verdictText(verdict) } : undefined;
+  const word = verdict.state === 'presumed' ? verdictText(verdict) : 'up';
+  if (failedMs > nowMs - shortlyMs) return { ...phrase`${word}, after a failure at ${timeOf(failedMs)}`, isOver: true };
+  return own.needs_attention && (verdict.not_checked || verdict.state === 'presumed')
+    ? { text: verdictText(verdict) }
+    : undefined;
 }
 
 function metadataOf({ events, listed, covers }: Scene): MetadataHeader | undefined {

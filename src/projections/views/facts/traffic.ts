@@ -2,13 +2,14 @@
 
 import { append } from '../../../shared/base/groups.ts';
 import { type Sliced, slice } from '../../../shared/base/slices.ts';
+import { counted } from '../../../shared/base/text/formats.ts';
 import { phrase, typed, type Wording } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import { unservedText } from '../../../shared/model/advice/unserved.ts';
 import { consulServiceOf } from '../../../shared/model/consul/updated-service.ts';
-import { latestSilenceIn } from '../../../shared/replicated/causes/cluster-events.ts';
+import { presumedText } from '../../../shared/model/presumptions.ts';
 import { maxReasonCharacters } from '../../../shared/replicated/causes/reasons.ts';
-import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
+import { isServing } from '../../../shared/replicated/conditions.ts';
 import { hasNoAddress, noAddressReasonKey } from '../../../shared/replicated/consul/meta.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
@@ -19,7 +20,6 @@ import { findingDependentsAmong } from '../dependents.ts';
 import { reachFor } from '../reach.ts';
 import { covering, environmentOfVerdict } from '../subject.ts';
 import { copiesOf, reachedTallies, tallying } from '../verdict/tally.ts';
-import { isGap } from '../why/causes.ts';
 import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { describingAbsence } from './boundary.ts';
 import { maxReasons } from './reasons.ts';
@@ -37,6 +37,7 @@ export function* findingTrafficFacts(scene: Scene): Sliced<FoundFact[]> {
     unserved && `It has ${unservedText(unserved)}.`,
     region !== undefined && (yield* describingRegions(scene, region)),
     ...(yield* describingListed(scene)),
+    describePresumed(verdict),
     ...(yield* describingSharedIds(scene)),
   ];
   const facts = texts.flatMap((text): FoundFact[] =>
@@ -67,27 +68,27 @@ function* describingRegions(scene: Scene, region: string): Sliced<Wording> {
   return `Clients find it in ${where} if they ask for the nearest region.`;
 }
 
-/** Names the instances without an address, with the reasons that their agents have recorded, and the presumed instances. */
-function* describingListed({ listed, covers, clusterEvents = [] }: Scene): Sliced<string[]> {
+/** Names the instances without an address, with the reasons that their agents have recorded. */
+function* describingListed({ listed, covers }: Scene): Sliced<string[]> {
   const byReason = new Map<string, string[]>();
-  let hasPresumed = false;
   for (const instance of listed?.instances() ?? []) {
     if (slice.isOver()) yield;
     if (!covers(instance.registration.metadata.environment)) continue;
-    hasPresumed ||= instance.presumed !== undefined && isServing(instance) && isTakenAsUp(instance);
     const meta = consulServiceOf(instance.registration)?.meta;
     if (meta && hasNoAddress(meta)) append(byReason, meta[noAddressReasonKey] ?? '', labelOf(instance));
   }
-  const sentences = [...byReason].slice(0, maxReasons).map(([reason, labels]) => {
+  return [...byReason].slice(0, maxReasons).map(([reason, labels]) => {
     const because = reason && `, because ${shortLine(reason, maxReasonCharacters)}`;
     return `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} no address${because}.`;
   });
-  const isAfterSilence =
-    (latestSilenceIn(clusterEvents)?.begin.number ?? 0) > (clusterEvents.findLast(isGap)?.number ?? 0);
-  const since = isAfterSilence ? 'the mass silence began' : 'the registry restarted';
-  return hasPresumed
-    ? [...sentences, `Instances that were not observed since ${since} are presumed to be up.`]
-    : sentences;
+}
+
+/** The words of the state `presumed` already say what the instances are. */
+function describePresumed({ state, presumed }: Scene['verdict']): string | undefined {
+  if (!presumed) return undefined;
+  return state === 'presumed'
+    ? 'An unknown instance is up again with its next heartbeat or check, and raises an alarm only if that is overdue.'
+    : `${counted(presumed, 'instance')} ${presumedText(presumed)}.`;
 }
 
 /** Names the ids that a process at another address took from an instance that served or sent heartbeats. */

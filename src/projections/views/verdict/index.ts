@@ -45,7 +45,16 @@ import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { findingShortage, grouping, type Shortage } from './shortage.ts';
 import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
 import { findEarlierIds } from './surplus-ids.ts';
-import { copiesOf, emptyTally, reachedTallies, sharedWith, type Tallies, tallying } from './tally.ts';
+import {
+  areOnlyPresumed,
+  copiesOf,
+  emptyTally,
+  reachedTallies,
+  sharedWith,
+  type Tallies,
+  type Tally,
+  tallying,
+} from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface VerdictContext extends Pick<ReachFacts, 'rosters' | 'sharing'> {
@@ -218,6 +227,7 @@ export class Verdicts {
     const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
     const reported = findings?.filter(({ environment }) => covers(environment));
     const failing_calls = reported && (yield* describingCalls(this.#records, service, reported, tally.serving));
+    const used = isEmpty ? this.#reached(service, key, tallies) : [tally];
     const evidence: Evidence = {
       tally,
       shortage,
@@ -225,7 +235,8 @@ export class Verdicts {
       isBelowMinimum: counting < minUp,
       hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
       hasFailingCalls: failing_calls !== undefined,
-      fallsBack: isEmpty && this.#reached(service, key, tallies).some((each) => each.serving > 0),
+      fallsBack: isEmpty && used.some((each) => each.serving > 0),
+      isOnlyPresumed: areOnlyPresumed(used),
       isLostPreview: isEmpty && isPreview(key),
       abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
       isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
@@ -245,7 +256,7 @@ export class Verdicts {
       ...fields,
       ...this.#describeReach(key, subject),
       serving,
-      ...(tally.notChecked > 0 && { not_checked: tally.notChecked }),
+      ...describeUnobserved(tally),
       ...(yield* this.#describing(shortage, listed, serving)),
       ...(minUp > 0 && { min_up: minUp, ...(counting !== serving && { counting }) }),
       ...(drained && { drained }),
@@ -327,7 +338,12 @@ export class Verdicts {
       const tally = reached.find(({ serving }) => serving > 0) ?? reached[0];
       if (!tally) continue;
       const state = tally.serving + tally.draining > 0 ? 'up' : tally.unknown > 0 ? 'unknown' : 'down';
-      found.push({ state, region, distance: first?.registration.distance ?? 0 });
+      found.push({
+        state,
+        region,
+        isOnlyPresumed: areOnlyPresumed(reached),
+        distance: first?.registration.distance ?? 0,
+      });
     }
     const order = ['up', 'unknown', 'down'];
     return found.sort(
@@ -348,6 +364,11 @@ function placed(findings: Subject['findings'], present: Environments): Subject['
   if (present.size === 0) for (const { environment } of findings) if (!isPreview(environment)) present.add(environment);
   const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];
   return findings.map((each) => (each.environment || present.has(undefined) ? each : { ...each, environment }));
+}
+
+/** Counts the serving instances that no observation shows to be up. */
+function describeUnobserved({ presumed, notChecked }: Readonly<Tally>): Pick<Verdict, 'presumed' | 'not_checked'> {
+  return { ...(presumed > 0 && { presumed }), ...(notChecked > 0 && { not_checked: notChecked }) };
 }
 
 /** Returns whether the service runs where the callers without an environment go if production does not claim it. */

@@ -64,7 +64,14 @@ function stateIn(
     instances.draining += idle.leaving + restarting;
     instances.unknown += idle.unknown;
   }
-  const { state = 'stopped', min_up, needs_attention } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
+  const {
+    state: judged = 'stopped',
+    region,
+    min_up,
+    needs_attention,
+  } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
+  // The alerts take these states for the end of a trouble, which a restart of the registry must not hide.
+  const state = judged !== 'presumed' ? judged : region ? 'remote' : 'up';
   const isPartlyDown = !needs_attention && verdicts.some((each) => each.needs_attention && each.failed > 0);
   return { service, environment, state: isPartlyDown ? 'degraded' : state, minUp: min_up, instances };
 }

@@ -8,6 +8,7 @@ import type { Tally } from './tally.ts';
 export interface Abroad {
   readonly state: 'up' | 'unknown' | 'down';
   readonly region: string;
+  readonly isOnlyPresumed: boolean;
 }
 
 export interface Evidence {
@@ -19,6 +20,8 @@ export interface Evidence {
   readonly hasFailingCalls: boolean;
   /** True if the environment has no instance left, and its callers reach serving instances that are shared. */
   readonly fallsBack: boolean;
+  /** True if its callers reach serving instances, and none of those has been observed since the registry restarted. */
+  readonly isOnlyPresumed: boolean;
   /** True if a preview has lost its last instance, and keeps its claim. A preview has no roster that would show the loss. */
   readonly isLostPreview: boolean;
   readonly abroad: Abroad | undefined;
@@ -39,11 +42,16 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (tally.draining > 0) return { state: 'draining', region };
   if (tally.unknown > 0) return { state: 'unknown' };
   if (shortage.loopFailures.length > 0) return { state: 'flapping' };
-  if (region) return { state: evidence.isBelowMinimum ? 'failed_over' : 'remote', region };
+  if (region) return { state: stateWhileRemote(evidence), region };
   if (tally.unhealthy.length > 0 || evidence.isBelowMinimum || evidence.isLostPreview) return { state: 'down' };
   // A caller that is cut off need not be registered.
   if (!isNeeded) return { state: evidence.hasFailingCalls ? 'failing_calls' : 'stopped' };
   return abroad ? { state: abroad.state, region: abroad.region } : { state: 'missing' };
+}
+
+function stateWhileRemote({ isBelowMinimum, abroad }: Evidence): VerdictState {
+  if (isBelowMinimum) return 'failed_over';
+  return abroad?.isOnlyPresumed ? 'presumed' : 'remote';
 }
 
 function stateWhileServing({ shortage: { alarming, loopFailures }, ...evidence }: Evidence): VerdictState {
@@ -53,7 +61,8 @@ function stateWhileServing({ shortage: { alarming, loopFailures }, ...evidence }
   if (evidence.isUnserved) return 'unserved';
   if (evidence.isBelowMinimum) return 'below_minimum';
   if (evidence.hasFailingCalls && !evidence.hasOverdueRestart) return 'failing_calls';
-  return evidence.hasOverdueRestart ? 'restart_overdue' : 'up';
+  if (evidence.hasOverdueRestart) return 'restart_overdue';
+  return evidence.isOnlyPresumed ? 'presumed' : 'up';
 }
 
 /** Returns the evidence after a person has stated that as many instances are expected as serve now. */

@@ -5,6 +5,7 @@ import { type Sliced, slice } from '../../../shared/base/slices.ts';
 import { TopN } from '../../../shared/base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../../shared/model/drains/drained-instance.ts';
 import type { Unserved } from '../../../shared/model/overview.ts';
+import { isPresumed } from '../../../shared/model/presumptions.ts';
 import { isWithin, type Reach } from '../../../shared/model/selector/reach.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { areOneService } from '../../../shared/replicated/consul/spellings.ts';
@@ -32,6 +33,8 @@ export interface Tally {
   repeats: number;
   /** The serving processes that have neither heartbeats nor a check of their own. */
   notChecked: number;
+  /** The serving processes that are unknown since the registry restarted. */
+  presumed: number;
   /** The instances that are up, and drain. */
   draining: number;
   /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
@@ -86,6 +89,7 @@ export function emptyTally(): Tally {
     serving: 0,
     repeats: 0,
     notChecked: 0,
+    presumed: 0,
     draining: 0,
     unknown: 0,
     terminating: 0,
@@ -154,7 +158,7 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
     // A node needs attention as a node (`projections/views/nodes.ts`), so its own instance never counts against its service.
     if (standsForNodes(service.name) && isNodeInstance(unpackRegistration(instance.registration))) {
       plain.add(tally);
-      if (standingOf(instance).serves) tally.serving++;
+      if (standingOf(instance).serves) countServing(instance, tally, false);
     } else count(instance, tally, tightest, surplus, earlier);
     if (slice.isOver()) yield;
   }
@@ -235,11 +239,27 @@ function count(instance: Row, tally: Tally, tightest: Tightest, surplus: Surplus
   if (serves && registration.candidate)
     tally.candidateSinceMs = Math.min(tally.candidateSinceMs, instance.registeredAtMs);
   // The status of the cluster reports the members that drain or have restarted.
-  if (serves || (name === membersService && !hasFailed)) {
-    tally.serving++;
-    if (earlier.has(id)) tally.repeats++;
-    else if (isRowNotChecked(registration)) tally.notChecked++;
-  } else countIdle(instance, tally, earlier.has(id) ? 0 : 1);
+  if (serves || (name === membersService && !hasFailed)) countServing(instance, tally, earlier.has(id));
+  else countIdle(instance, tally, earlier.has(id) ? 0 : 1);
+}
+
+/** @param isRepeat is true if another id stands for the process of the instance */
+function countServing(instance: Row, tally: Tally, isRepeat: boolean): void {
+  tally.serving++;
+  if (isRepeat) {
+    tally.repeats++;
+    return;
+  }
+  if (isRowNotChecked(instance.registration)) tally.notChecked++;
+  if (isPresumed(instance)) tally.presumed++;
+}
+
+/** Returns whether instances serve, and none of them has been observed since the registry restarted. */
+export function areOnlyPresumed(tallies: readonly Readonly<Tally>[]): boolean {
+  return (
+    tallies.some(({ presumed }) => presumed > 0) &&
+    tallies.every(({ serving, repeats, presumed }) => presumed === serving - repeats)
+  );
 }
 
 /** @param processes is 0 if another id stands for the process of the instance */

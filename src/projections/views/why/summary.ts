@@ -102,7 +102,7 @@ function sentenceOnPresumption({ outage: { loss }, own, clusterEvents, facts }: 
       : 'The registry had recorded a mass silence of most hosts.';
   const wasPresumed = own.cause === 'heartbeats' && loss.event?.previous?.presumed;
   return wasPresumed
-    ? 'The registry restarted after that heartbeat, and presumed the instance to be up for a while.'
+    ? 'The registry restarted after that heartbeat, and the instance kept its traffic until its next heartbeat was overdue.'
     : undefined;
 }
 

@@ -1,11 +1,13 @@
+import { counted } from '../../../shared/base/text/formats.ts';
 import { distinctFacts } from '../../../shared/model/causes/service-facts.ts';
 import { describeNotChecked, nameNotChecked } from '../../../shared/model/checks/not-checked-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
+import { presumedText } from '../../../shared/model/presumptions.ts';
 import type { Consistency, ReportQuery } from '../../../shared/model/service.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { McpReader } from './reader.ts';
-import { cut, cutName, maxItems, type ToolOutput } from './results.ts';
+import { countsOf, cut, cutName, maxItems, type ToolOutput } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
 
 const maxNoteCharacters = 600;
@@ -32,6 +34,7 @@ export async function readProblems(
   const omitted = value.problems_total - problems.length;
   const regions = value.failed_regions.map((each) => ({ ...each, region: cutName(each.region) }));
   const notes = noteFields.filter((field) => value[field]).map((field) => [field, value[field]?.map(cutText)]);
+  const presumed = value.instances_presumed;
   const hints = [
     isStale && 'The registry is not healthy, so the problems can be out of date.',
     problems.length > 0 && 'Call why for the cause of a problem.',
@@ -45,6 +48,7 @@ export async function readProblems(
     ...(value.node_problems && { node_problems: value.node_problems }),
     ...(value.drained_nodes && { drained_nodes: value.drained_nodes.map(({ node, text }) => ({ node, text })) }),
     ...Object.fromEntries(notes),
+    ...(presumed && { restart_note: `${counted(presumed, 'instance')} ${presumedText(presumed)}.` }),
     ...(value.not_checked && {
       not_checked: `${describeNotChecked(value.not_checked)}: ${nameNotChecked(value.not_checked)}.`,
     }),
@@ -72,7 +76,7 @@ function problemOf(problem: Problem, owner: string | undefined): ToolOutput {
     since: since ?? undefined,
     owner: cutName(owner),
     instances,
-    instances_up: problem.verdict.serving,
+    ...countsOf(problem.verdict.serving, problem.verdict.presumed),
     dependents,
     ...(omitted > 0 && { dependents_omitted: omitted }),
     ...(advice && { advice_for_operator: advice }),

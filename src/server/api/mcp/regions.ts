@@ -2,6 +2,7 @@
 
 import type { Eventually } from '../../../shared/base/eventually.ts';
 import { formatList } from '../../../shared/base/text/formats.ts';
+import { isUp } from '../../../shared/model/presumptions.ts';
 import type { ReadResponse } from '../../../shared/model/service.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { allDatacenters, datacenterOf, localDatacenter } from '../../../shared/replicated/datacenters.ts';
@@ -10,14 +11,14 @@ import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-
 import { operations } from '../operations.ts';
 import { findReached } from '../traffic-lookup.ts';
 import type { McpReader } from './reader.ts';
-import { listOf, maxItems, type ToolOutput } from './results.ts';
+import { countRecords, listOf, maxItems, type ToolOutput } from './results.ts';
 
 export function copyAgeOf({ copy_age }: Pick<ReadResponse<unknown>, 'copy_age'>): ToolOutput {
   return copy_age === undefined ? {} : { copy_age_seconds: Math.round(copy_age) };
 }
 
 /**
- * Names the other regions in which a matching instance that the caller reaches is up, the nearest region first.
+ * Names the other regions in which a matching instance that the caller reaches is up or presumed, the nearest region first.
  * @returns `undefined` if there is no such region, or if the lookup already covered all regions
  */
 export async function otherRegions(
@@ -29,15 +30,14 @@ export async function otherRegions(
   const filter = { ...asked, datacenter: allDatacenters } as const;
   const reading = async () => ({ value: (await findReached(reader, { name, filter })).reached });
   const copies = (await orNone(reading)).filter(isTakenAsUp);
-  const counts = new Map<string, number>();
-  for (const { datacenter = localDatacenter } of copies.toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0))) {
-    counts.set(datacenter, (counts.get(datacenter) ?? 0) + 1);
-  }
-  const [nearest] = counts.keys();
-  if (nearest === undefined) return undefined;
+  copies.sort((one, other) => (one.distance ?? 0) - (other.distance ?? 0));
+  const regions = [...Map.groupBy(copies, ({ datacenter = localDatacenter }) => datacenter)];
+  if (!regions[0]) return undefined;
+  const [nearest, inNearest] = regions[0];
+  const state = inNearest.some(isUp) ? 'is up' : 'keeps its traffic after a restart of the registry';
   return {
-    ...listOf('other_regions', [...counts], ([datacenter, instances_up]) => ({ datacenter, instances_up })),
-    region_hint: `The service is up in another region. To use it there, repeat the call with datacenter ${nearest}.`,
+    ...listOf('other_regions', regions, ([datacenter, own]) => ({ datacenter, ...countRecords(own) })),
+    region_hint: `The service ${state} in another region. To use it there, repeat the call with datacenter ${nearest}.`,
   };
 }
 

@@ -8,6 +8,7 @@ import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { McpTool } from '../../../shared/model/checks/mcp-findings.ts';
 import { isNotChecked, noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
+import { isPresumed, presumedText } from '../../../shared/model/presumptions.ts';
 import type { WatchedRecord } from '../../../shared/model/results.ts';
 import { isServing, isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import type { InstanceRecord, Metadata } from '../../../shared/replicated/records.ts';
@@ -52,7 +53,7 @@ export function instanceOf(record: InstanceRecord): ToolOutput {
     version: cutName(version),
     status,
     not_checked: isNotChecked(record) || undefined,
-    presumed: record.presumed,
+    ...(isPresumed(record) ? { status_note: `It ${presumedText(1)}.` } : { presumed: record.presumed }),
     draining,
     // A candidate that does not lead has `leader: false`, so an agent can also see that a service has no leader.
     leader: candidate ? leader === true : undefined,
@@ -115,19 +116,26 @@ export function matchOf(record: InstanceRecord, task: string): ToolOutput {
   };
 }
 
+/** Returns the counts of serving instances. An instance that only keeps its traffic after a restart is not up. */
+export function countsOf(serving: number, presumed = 0): ToolOutput {
+  return { instances_up: serving - presumed, ...(presumed > 0 && { instances_unknown_with_traffic: presumed }) };
+}
+
+/** Works like `countsOf` for the records of serving instances. */
+export function countRecords(serving: readonly InstanceRecord[]): ToolOutput {
+  return countsOf(serving.length, serving.filter(isPresumed).length);
+}
+
 /** Counts the instances of each version, with the newest version first. The counts show how far a rollout has come. */
 export function versionsOf(instances: readonly InstanceRecord[]): ToolOutput {
-  const counts = new Map<string, { instances: number; instances_up: number }>();
-  for (const instance of oneOfEachProcess(instances)) {
-    const { version } = instance;
-    const count = counts.get(version) ?? { instances: 0, instances_up: 0 };
-    count.instances++;
-    if (isServing(instance)) count.instances_up++;
-    counts.set(version, count);
-  }
-  const newestFirst = [...counts.keys()].map((version) => ({ version, parsed: new semver.SemVer(version) }));
+  const byVersion = Map.groupBy(oneOfEachProcess(instances), ({ version }) => version);
+  const newestFirst = [...byVersion].map(([version, own]) => ({ version, own, parsed: new semver.SemVer(version) }));
   newestFirst.sort((one, other) => other.parsed.compare(one.parsed));
-  return listOf('versions', newestFirst, ({ version }) => ({ version: cutName(version), ...counts.get(version) }));
+  return listOf('versions', newestFirst, ({ version, own }) => ({
+    version: cutName(version),
+    instances: own.length,
+    ...countRecords(own.filter(isServing)),
+  }));
 }
 
 /**
@@ -140,7 +148,7 @@ function instanceFields(instances: readonly InstanceRecord[]): ToolOutput {
   const failing = leadersFirst.filter((each) => !isServing(each));
   const placesOfUp = maxInstances - Math.min(failing.length, maxInstances / 2);
   const ordered = [...up.slice(0, placesOfUp), ...failing, ...up.slice(placesOfUp)];
-  return { instances_up: oneOfEachProcess(up).length, ...listOf('instances', ordered, instanceOf, maxInstances) };
+  return { ...countRecords(oneOfEachProcess(up)), ...listOf('instances', ordered, instanceOf, maxInstances) };
 }
 
 /** @param instances sorted with the healthy instances first */

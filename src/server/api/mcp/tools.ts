@@ -9,7 +9,7 @@ import { type DependencyGraph, findingRelated } from '../../../shared/model/depe
 import { omittingPreviews } from '../../../shared/model/preview-graph.ts';
 import { defaultCapabilityLimit } from '../../../shared/model/queries/queries.ts';
 import { querySchemas } from '../../../shared/model/queries/query-schemas.ts';
-import { serves, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
+import { presumedOf, serves, servingOf, verdictsOf } from '../../../shared/model/verdict.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { regionsPhraseOf } from '../../../shared/replicated/datacenters.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
@@ -33,7 +33,7 @@ import { changeOf, clusterEventOf, explanationOf } from './past.ts';
 import { readProblems } from './problems.ts';
 import type { McpReader } from './reader.ts';
 import { copyAgeOf, otherRegions, unsearchedRegions } from './regions.ts';
-import { cutName, listOf, matchOf, maxItems, serviceOf, type ToolOutput, type ToolQuery } from './results.ts';
+import { countsOf, cutName, listOf, matchOf, maxItems, serviceOf, type ToolOutput, type ToolQuery } from './results.ts';
 import { listedStatuses, listServices, servicesPerPage } from './service-list.ts';
 import { nameVerdict, verdictBeside } from './verdicts.ts';
 import { waitFor } from './waiting.ts';
@@ -193,7 +193,7 @@ export const tools: readonly AgentTool[] = [
           (own ?? graph.missing.find((each) => each.name === name))?.verdict,
           own,
         ),
-        instances_up: own?.verdict ? servingOf(own.verdict) : (own?.instances_up ?? 0),
+        ...countsOf(own?.verdict ? servingOf(own.verdict) : (own?.instances_up ?? 0), presumedOf(own?.verdict)),
         ...listOf('dependents', directFirst, ({ name, status, verdict, direct }) => ({
           service: name,
           status,

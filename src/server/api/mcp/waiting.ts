@@ -1,5 +1,5 @@
-import { isUp, presumptionNote } from '../../../shared/model/presumptions.ts';
 import semver from 'semver';
+import { isUp, presumptionNote } from '../../../shared/model/presumptions.ts';
 import { nearestRecords } from '../../../shared/model/regions/nearest.ts';
 import { chosenRecords } from '../../../shared/model/traffic.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
@@ -35,9 +35,9 @@ export async function waitFor(reader: McpReader, name: string, wanted: Wanted, t
   );
   const counts = { ...versionsOf(present), ...copyAgeOf(found) };
   if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...counts };
-  const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };
   const note = presumptionNote(running);
-  if (note) return { ...waiting, hint: `${note} Call wait_for again.` };
+  if (note) return { service: name, ready: false, ...counts, hint: `${note} Call wait_for again.` };
+  const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };
   if (all.length > 0)
     return { ...waiting, hint: (!wanted.environment && refusalOf({ found, reached })) || hintFor(present, wanted) };
   return {

@@ -4,7 +4,7 @@ import { type DependencyGraph, findingRelated, type RelatedService } from '../..
 import { findOnlyPreview, servicesOutsidePreviews } from '../../../shared/model/preview-graph.ts';
 import { single } from '../../../shared/model/queries/queries.ts';
 import { parseName } from '../../../shared/model/validation/instance-requests.ts';
-import { serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
+import { isOnlyPresumed, serves, type Verdict, verdictFor } from '../../../shared/model/verdict.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { operations } from '../operations.ts';
@@ -73,5 +73,7 @@ function* findingDependencies(
 
 function isReadyFor(dependent: Verdict | undefined, { status, verdict, only_for_previews }: RelatedService): boolean {
   if (only_for_previews) return true;
-  return verdict ? serves(verdictFor(dependent, verdict)) : status === 'up';
+  if (!verdict) return status === 'up';
+  const reached = verdictFor(dependent, verdict);
+  return serves(reached) && !isOnlyPresumed(reached);
 }

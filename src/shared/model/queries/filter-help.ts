@@ -13,7 +13,7 @@ export const filterHelp: Readonly<Record<FilterParameter, FilterHelp>> = {
   status: {
     option: { flag: 'status', value: 'STATUS' },
     description:
-      'only instances that are up, unhealthy or unknown; in changes also down. The value serving selects the instances to call: those that are up or presumed up, and do not drain',
+      'only instances that are up, unhealthy or unknown; in changes also down. The value serving selects the instances to call: those that are up or presumed, and do not drain',
   },
   tag: {
     option: { flag: 'tag', value: 'TAG' },

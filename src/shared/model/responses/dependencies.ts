@@ -92,7 +92,7 @@ export interface ServiceDependencies {
   readonly verdict?: Verdict | undefined;
   readonly transitive: boolean;
   readonly dependencies: readonly RelatedService[];
-  /** Whether all dependencies serve, here or in a peer region. */
+  /** Whether all dependencies serve, here or in a peer region. One that has only presumed instances is not ready. */
   readonly ready: boolean;
 }
 

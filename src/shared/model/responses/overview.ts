@@ -226,8 +226,10 @@ export interface Overview {
   readonly drained_nodes?: readonly DrainedNode[] | undefined;
   /** Number of all such nodes. Absent if there is none. */
   readonly drained_nodes_total?: number | undefined;
-  /** Instances that are up or presumed up, and do not drain. */
+  /** Instances that are up or presumed, and do not drain. */
   readonly instances_serving?: number | undefined;
+  /** Serving instances that are unknown since the registry restarted. Absent if there is none. */
+  readonly instances_presumed?: number | undefined;
   /** At most 10 drained instances, without those that only drain with their node. Absent if there is none. */
   readonly drained_instances?: readonly DrainedInstance[] | undefined;
   /** Number of all such instances. Absent if there is none. */

@@ -121,8 +121,10 @@ export interface EnvironmentVerdict {
    * environment, or has other instances that name production.
    */
   readonly environment?: Environment | undefined;
-  /** Local instances that are up and do not drain. */
+  /** Local instances that are up or presumed, and do not drain. */
   readonly serving: number;
+  /** Serving instances that are unknown since the registry restarted. Absent without any. */
+  readonly presumed?: number | undefined;
   /** Local instances that are unhealthy, or that were lost and whose places are still vacant. */
   readonly failed: number;
   /** Serving instances that have neither heartbeats nor a check of their own. Absent without any. */

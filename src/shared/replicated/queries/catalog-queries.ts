@@ -8,7 +8,7 @@ export type MetadataValue = string | number | boolean | null;
 /** An instance matches if it meets all of these conditions. `parseListQuery` validates them. */
 export interface InstanceFilter {
   /**
-   * `serving` selects the instances to call: those that are `up` or presumed up, and do not drain.
+   * `serving` selects the instances to call: those that are `up` or presumed, and do not drain.
    */
   readonly status?: QueryableStatus | 'serving' | undefined;
   readonly tags?: readonly string[] | undefined;

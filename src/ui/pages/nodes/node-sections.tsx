@@ -1,5 +1,6 @@
 import { punctuateList } from '../../../shared/base/text/formats.ts';
 import { isNotChecked, notChecked } from '../../../shared/model/checks/not-checked.ts';
+import { isPresumed } from '../../../shared/model/presumptions.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { CheckStatus } from '../../../shared/replicated/checks/checks.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
@@ -80,7 +81,8 @@ function ServiceRow({ node, instance, summary }: ServiceRowProps) {
   const own = checks.filter((check) => !node.record.checks?.some((each) => each.id === check.id));
   const verdict = summary && shownVerdict(verdictOfService(summary));
   const calls = shownCalls(instance, summary?.verdict);
-  const serving = isNotChecked(instance) ? notChecked : 'serving';
+  const checked = isNotChecked(instance) ? notChecked : 'serving';
+  const serving = isPresumed(instance) ? 'unknown, keeps its traffic' : checked;
   const obstacles = [draining && 'draining', status !== 'up' && status].filter(Boolean);
   return (
     <tr>

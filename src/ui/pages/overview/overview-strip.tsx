@@ -1,7 +1,9 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../shared/model/overview.ts';
+import { sinceRestart } from '../../../shared/model/presumptions.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { failingCount, isOutage, shareText, shownVerdict, unalarmedCount } from '../../parts/shown-verdict.ts';
+import { presumedOf } from '../../../shared/model/verdict.ts';
+import { failingCount, isOutage, shareText, shownVerdict, upCount } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
 
@@ -100,10 +102,12 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
   const shown = services.map((service) => {
     const { name, instances } = service;
-    const [up, unhealthy] = [unalarmedCount(service), service.instances_unhealthy + failingCount(service)];
+    const [up, unhealthy] = [upCount(service), service.instances_unhealthy + failingCount(service)];
     const missing = removedFrom.get(name) ?? 0;
     const problem = problemOf.get(name);
-    const title = problem ? titleOf(problem) : `${name}: ${shareText(service, instances)}`;
+    const presumed = presumedOf(service.verdict);
+    const kept = presumed > 0 ? `, ${presumed} unknown ${sinceRestart}` : '';
+    const title = problem ? titleOf(problem) : `${name}: ${shareText(service, instances)}${kept}`;
     const isDown = problem !== undefined && isOutage(problem);
     if (isEachInstance) {
       return {
@@ -116,7 +120,8 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
         missing: Math.min(maxGaps, missing),
       };
     }
-    const state = !problem ? 'up' : problem.verdict.state === 'unknown' ? 'unknown' : 'unhealthy';
+    const calmState = service.verdict?.state === 'presumed' ? 'unknown' : 'up';
+    const state = !problem ? calmState : problem.verdict.state === 'unknown' ? 'unknown' : 'unhealthy';
     return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
   const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {

@@ -1,4 +1,5 @@
 import type { Overview, Problem, Silence } from '../../../shared/model/overview.ts';
+import { presumedText } from '../../../shared/model/presumptions.ts';
 import { breaksCallers } from '../../parts/shown-verdict.ts';
 import { count, counted } from '../../parts/words.ts';
 import { remarksOf } from '../problem-summary.ts';
@@ -24,6 +25,8 @@ export function servingSentence(overview: Overview, isCurrent: boolean): string 
   const { instances, instances_up, instances_serving: serving = instances_up } = overview;
   const [is, are] = isCurrent ? ['is', 'are'] : ['was', 'were'];
   if (instances === 0) return 'No instances are registered.';
+  const presumed = overview.instances_presumed;
+  if (presumed) return `${count(presumed)} of ${counted(instances, 'instance')} ${presumedText(presumed)}.`;
   if (overview.not_checked)
     return `${count(serving)} of ${counted(instances, 'instance')} ${isCurrent ? 'count' : 'counted'} as serving.`;
   if (serving < instances)

@@ -3,7 +3,7 @@ import type { DependencyGraph } from '../../../shared/model/dependencies.ts';
 import { belowMinimumText } from '../../../shared/model/drains/minimum-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { countClause, usualOf } from '../../../shared/model/verdict.ts';
+import { countClause, presumedOf, usualOf } from '../../../shared/model/verdict.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { inEnvironment } from '../../live/environment.ts';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
@@ -51,6 +51,7 @@ function countsOf(summary: ServiceSummary): string {
     serving,
     served_before: usual > serving ? usual : undefined,
     not_checked: verdict?.not_checked,
+    presumed: presumedOf(verdict),
     failing_calls: verdict?.failing_calls,
   });
 }

@@ -2,6 +2,7 @@ import { Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { formatDuration, formatList } from '../../../shared/base/text/formats.ts';
 import { hasOwnHeartbeats, isNotChecked, listOwnChecks, notChecked } from '../../../shared/model/checks/not-checked.ts';
+import { isPresumed, presumedText } from '../../../shared/model/presumptions.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { defaultWeight } from '../../../shared/replicated/maintenance.ts';
@@ -40,8 +41,7 @@ const shownMore = 200;
 /** About this many digits fit side by side on the scale above the lease bars. */
 const scaleDigits = 16;
 
-const presumptionTitle =
-  'The registry has not observed this instance since its own restart, or since most hosts fell silent.';
+const presumptionTitle = 'The registry has not observed this instance since its own restart.';
 
 /**
  * Sorts the instances that may need attention first. That includes a drained instance, which somebody may have
@@ -264,8 +264,11 @@ function Condition({ instance, calls, isFailing }: RowProps) {
   if (isFailing && status === 'up') return <span class="warn">keeps failing</span>;
   if (presumed) {
     return (
-      <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>
-        {presumptionTexts[presumed]}
+      <span
+        class={presumed === 'up' ? 'soft' : 'warn'}
+        title={isPresumed(instance) ? `This instance ${presumedText(1)}.` : presumptionTitle}
+      >
+        {presumed === 'up' ? 'unknown, keeps its traffic' : presumptionTexts[presumed]}
       </span>
     );
   }

@@ -17,6 +17,7 @@ import {
   servingCount,
   shownVerdict,
   unalarmedCount,
+  upCount,
   verdictOfService,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
@@ -84,7 +85,7 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed, serving, failing, icon, text, colour }) => {
+    show: (service, { maxStrokes, removed, failing, icon, text, colour }) => {
       if (!drawnVerdicts.includes(text))
         return (
           <span class={colour} title={text}>
@@ -93,10 +94,11 @@ const columns: Readonly<Record<string, Column>> = {
         );
       const { instances, instances_draining } = service;
       const failed = service.instances_unhealthy + failing;
+      const working = upCount(service);
       const unhealthy = Math.min(maxStrokes, failed);
       const missing = Math.min(maxStrokes - unhealthy, removed);
-      const unknown = Math.min(maxStrokes - unhealthy - missing, Math.max(0, instances - serving + failing - failed));
-      const up = Math.min(maxStrokes - unhealthy - missing - unknown, serving - failing);
+      const unknown = Math.min(maxStrokes - unhealthy - missing, Math.max(0, instances - working - failed));
+      const up = Math.min(maxStrokes - unhealthy - missing - unknown, working);
       return (
         <span class="drawn">
           <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} isDown={icon === 'down'} />

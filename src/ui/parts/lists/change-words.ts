@@ -5,8 +5,8 @@ type Presumption = NonNullable<InstanceRecord['presumed']>;
 
 /** These texts say how the registry treats an `unknown` instance after a restart. docs/failures-reference.md has the rules. */
 export const presumptionTexts: Readonly<Record<Presumption, string>> = {
-  up: 'presumed up',
-  warning: 'presumed up with a warning',
+  up: 'presumed to run',
+  warning: 'presumed to run with a warning',
   unhealthy: 'presumed unhealthy',
 };
 

@@ -105,6 +105,8 @@ const nodeOf = ({ graph, service }: Question) =>
 const isListed = ({ world, service, environment }: Pick<Question, 'world' | 'service' | 'environment'>) =>
   world.state.catalog.service(service)?.meets({ environment }) === true;
 
+const stateInMetrics = ({ state, region }: Verdict) => (state !== 'presumed' ? state : region ? 'remote' : 'up');
+
 /** Returns the second column of a service's row, without the evidence after the verdict. */
 function cellOf(table: string, service: string): string | undefined {
   const rows = table.split('\n').map((line) => line.split(/ {2,}|; /));
@@ -213,7 +215,7 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
       own.map(({ environment, state, instances }) => [environment, state, instances.serving, instances.failed]),
       verdictsOf(verdict)
         .filter(hasSeries)
-        .map((each) => [each.environment ?? 'production', each.state, each.serving, each.failed]),
+        .map((each) => [each.environment ?? 'production', stateInMetrics(each), each.serving, each.failed]),
     ];
   },
   async 'the tool what_breaks'(question) {

@@ -1,5 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { drainWarningOf } from '../../../../src/cli/commands/instances/drain.ts';
+import { renderServices } from '../../../../src/cli/commands/instances/services.ts';
+import { renderOverview } from '../../../../src/cli/terminal/overview.ts';
 import { inOneGo } from '../../../../src/shared/base/slices.ts';
 import { verdictFor, verdictText } from '../../../../src/shared/model/verdict.ts';
 import { registration } from '../../../harness/machine-driver.ts';
@@ -118,11 +120,29 @@ test('excuses a pod that starts for ten minutes, and a pod that terminates', () 
   expect(verdictOf('front')).toMatchObject({ state: 'degraded', failed: 1, failure: { instance: 'k8s-c' } });
 });
 
-test('counts an instance that is presumed up after a restart as serving', () => {
-  world.start('db', production);
+test('counts a presumed instance as serving, calls it unknown, and raises no alarm until its heartbeat is overdue', () => {
+  const status = () => renderOverview(readsOf(world).overview, false).split('\n')[0];
+  const upColumn = () => renderServices(readsOf(world).catalog(), false, false).split('\n')[1]?.split(/ {2,}/)[2];
+  for (const id of ['a', 'b']) world.start(`db/${id}`, production);
   world.newTerm(true);
-  expect(world.state.catalog.find('db', 'a')?.status).toBe('unknown');
-  expect(verdictOf('db')).toMatchObject({ state: 'up', serving: 1 });
+  expect(verdictOf('db')).toMatchObject({ state: 'presumed', serving: 2, presumed: 2 });
+  expect(said('db')).toEqual(['unknown since the registry restarted (keeps its traffic)', false]);
+  expect([status(), upColumn()]).toEqual([
+    '0 of 3 instances up, 3 are unknown since the registry restarted, and keep their traffic, no service needs attention',
+    '0',
+  ]);
+  world.beat('db/a');
+  expect(said('db')).toEqual(['up (1 of 2 unknown since the registry restarted)', false]);
+  expect([status(), upColumn()]).toEqual([expect.stringMatching(/^1 of 3 instances up, 2 are unknown since/), '1']);
+  world.lapse('db/b');
+  expect(said('db')).toEqual(['partly down', true]);
+});
+
+test('does not call a service up in a region whose copies are only presumed', () => {
+  world.put('us', { service: 'mail', environment: 'production' }, 'us-a', {});
+  expect(said('mail')).toEqual(['up in the region us', false]);
+  world.newTerm(true);
+  expect(said('mail')).toEqual(['unknown in the region us since a registry restarted (keeps its traffic)', false]);
 });
 
 test('notices each change of a service whose counts it has cached', () => {
@@ -146,7 +166,7 @@ test('needs attention below the greatest minimum of an environment, even if noth
   world.start('mail/b', { ...production, min_up: '2' });
   expect(verdictOf('mail')).toMatchObject({ state: 'up', serving: 2, min_up: 2 });
   world.newTerm(true);
-  expect(said('mail')).toEqual(['up', false]);
+  expect(verdictOf('mail')).toMatchObject({ state: 'presumed', needs_attention: false });
   world.confirmPresumed();
   world.stop('mail/a', 'exit code 0');
   expect(said('mail')).toEqual(['below its minimum', true]);

@@ -240,7 +240,7 @@ describe('the registry', () => {
 
   test('sees no outage while an instance keeps its traffic after a restart, and then names the missing heartbeats', async () => {
     stage.newTerm(true);
-    await expectWhy('api', undefined, 'are presumed to be up');
+    await expectWhy('api', undefined, 'api is unknown since the registry restarted (keeps its traffic)');
     stage.wait(31);
     stage.lapse('api');
     await expectWhy('api', 'heartbeats', 'Instance a sent no heartbeat after');

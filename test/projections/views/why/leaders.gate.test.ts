@@ -127,7 +127,7 @@ test('a leader stays one after a restart of the registry, until its own heartbea
   stage.newTerm(true);
   stage.beat('billing/b');
   stage.drain('billing/b');
-  expect((await stage.why('billing')).summary).toMatch(/^billing is up: /);
+  expect((await stage.why('billing')).summary).toMatch(/^billing is unknown since the registry restarted/);
   stage.wait(31);
   stage.lapse('billing/a');
   expect((await textsOf(stage))?.[0]).toContain('when instance a sent no heartbeat after TIME');

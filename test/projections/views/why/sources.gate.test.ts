@@ -108,7 +108,7 @@ test('reports that the source was not renewed, and not that the instance failed'
 
 test('names the source that did not return after a restart of the registry', async () => {
   stage.newTerm(true);
-  expect((await stage.why('db')).summary).toMatch(/^db is up: .* presumed to be up/);
+  expect((await stage.why('db')).summary).toMatch(/^db is unknown since the registry restarted \(keeps its traffic\)/);
   stayAway(86_401);
   await expectWhy('source', 'the source prod was not renewed');
 });

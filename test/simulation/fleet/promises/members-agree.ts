@@ -39,5 +39,7 @@ async function verdictAt(
 /** The reports of callers are not in the log, and reach the members at different times. `witnesses-heard.ts` judges them. */
 function withoutCalls(key: string, value: unknown): unknown {
   if (key === 'failing_calls') return undefined;
-  return Object(value).state === 'failing_calls' ? { ...Object(value), state: 'up', needs_attention: false } : value;
+  const { state, serving, presumed } = Object(value);
+  if (state !== 'failing_calls') return value;
+  return { ...Object(value), state: presumed === serving ? 'presumed' : 'up', needs_attention: false };
 }

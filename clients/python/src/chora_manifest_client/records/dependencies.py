@@ -91,7 +91,7 @@ class ServiceDependencies(TypedDict):
     verdict: NotRequired[Verdict]
     transitive: bool
     dependencies: list[RelatedService]
-    #: Whether all dependencies serve, here or in a peer region.
+    #: Whether all dependencies serve, here or in a peer region. One that has only presumed instances is not ready.
     ready: bool
 
 

@@ -189,8 +189,10 @@ class Overview(TypedDict):
     drained_nodes: NotRequired[list[dict[str, Any]]]
     #: Number of all such nodes. Absent if there is none.
     drained_nodes_total: NotRequired[int]
-    #: Instances that are up or presumed up, and do not drain.
+    #: Instances that are up or presumed, and do not drain.
     instances_serving: NotRequired[int]
+    #: Serving instances that are unknown since the registry restarted. Absent if there is none.
+    instances_presumed: NotRequired[int]
     #: At most 10 drained instances, without those that only drain with their node. Absent if there is none. Keys:
     #: service, id, label, environment, since, reason, restart, overdue.
     drained_instances: NotRequired[list[dict[str, Any]]]

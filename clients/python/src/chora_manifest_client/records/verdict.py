@@ -8,16 +8,18 @@ class EnvironmentVerdict(TypedDict):
     """The verdict on a service in one environment. Its counts count the ids of one process once."""
 
     #: docs/verdicts.md explains the states. A later release can add states. Values: down, missing, unknown,
-    #: draining, failed_over, degraded, flapping, unserved, below_minimum, restart_overdue, failing_calls, up,
-    #: remote, stopped.
+    #: draining, failed_over, degraded, flapping, unserved, below_minimum, restart_overdue, failing_calls, presumed,
+    #: up, remote, stopped.
     state: str
     #: Never true for a preview, whatever its state is.
     needs_attention: bool
     #: Instances without an environment count as production. Their verdict lacks the field if the service names no
     #: environment, or has other instances that name production.
     environment: NotRequired[str]
-    #: Local instances that are up and do not drain.
+    #: Local instances that are up or presumed, and do not drain.
     serving: int
+    #: Serving instances that are unknown since the registry restarted. Absent without any.
+    presumed: NotRequired[int]
     #: Local instances that are unhealthy, or that were lost and whose places are still vacant.
     failed: int
     #: Serving instances that have neither heartbeats nor a check of their own. Absent without any.

@@ -31,9 +31,11 @@ def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) ->
     unserved = None if is_down else _unserved_anywhere(records)
     is_served = not unserved and any(_state_of(record) in ("up", "presumed") for record in records)
     kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else None if is_served else "unserved"
+    presumed = sum(_state_of(record) == "presumed" for record in records)
     verdict = {
         "state": "degraded" if kind == "unhealthy" else kind, "needs_attention": True,
         "serving": sum(_state_of(record) in ("up", "presumed") for record in records), "failed": len(affected),
+        **({"presumed": presumed} if presumed else {}),
     }  # fmt: skip
     return {
         "service": name, "kind": kind, "verdict": verdict, "instances": len(records),

@@ -127,7 +127,10 @@ const environmentVerdict = shape(
       .describe(
         'Instances without an environment count as production. Their verdict lacks the field if the service names no environment, or has other instances that name production.',
       ),
-    serving: count.describe('Local instances that are up and do not drain.'),
+    serving: count.describe('Local instances that are up or presumed, and do not drain.'),
+    presumed: count
+      .optional()
+      .describe('Serving instances that are unknown since the registry restarted. Absent without any.'),
     failed: count.describe('Local instances that are unhealthy, or that were lost and whose places are still vacant.'),
     not_checked: count
       .optional()

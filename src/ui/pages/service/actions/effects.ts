@@ -1,6 +1,7 @@
 import { formatList } from '../../../../shared/base/text/formats.ts';
 import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
 import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
+import { isPresumed } from '../../../../shared/model/presumptions.ts';
 import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../shared/model/traffic.ts';
 import { verdictStates } from '../../../../shared/model/verdict.ts';
 import { needsHeartbeats } from '../../../../shared/replicated/checks/checks.ts';
@@ -142,7 +143,11 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
     (type) => !serving.some(({ interfaces }) => Object.hasOwn(interfaces, type)),
   );
   const lacking = `No other instance that is up${where} offers ${formatList(lost)}.`;
-  return [{ text: `${remain} up${where}.` }, ...(lost.length > 0 ? [{ text: lacking, isWarning: true as const }] : [])];
+  const state = serving.some(isPresumed) ? 'in traffic' : 'up';
+  return [
+    { text: `${remain} ${state}${where}.` },
+    ...(lost.length > 0 ? [{ text: lacking, isWarning: true as const }] : []),
+  ];
 }
 
 /** Says who leads after the service's leader is drained or deregistered. Each environment has an election of its own. */

@@ -98,7 +98,11 @@ export const dependencySchemas = {
   Dependencies: shape('ServiceDependencies', 'The dependencies of a service.', {
     ...relation,
     dependencies: z.array(related),
-    ready: z.boolean().describe('Whether all dependencies serve, here or in a peer region.'),
+    ready: z
+      .boolean()
+      .describe(
+        'Whether all dependencies serve, here or in a peer region. One that has only presumed instances is not ready.',
+      ),
   }),
   Dependents: shape('ServiceDependents', 'The services that depend on a service.', {
     ...relation,

@@ -230,7 +230,10 @@ export const overview = shape(
         'Nodes that are drained or in maintenance, at most 10, the oldest drain first. Absent if there is none.',
       ),
     drained_nodes_total: count.optional().describe('Number of all such nodes. Absent if there is none.'),
-    instances_serving: count.optional().describe('Instances that are up or presumed up, and do not drain.'),
+    instances_serving: count.optional().describe('Instances that are up or presumed, and do not drain.'),
+    instances_presumed: count
+      .optional()
+      .describe('Serving instances that are unknown since the registry restarted. Absent if there is none.'),
     drained_instances: z
       .array(drainedInstance)
       .optional()
