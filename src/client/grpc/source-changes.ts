@@ -29,7 +29,7 @@ export function withoutAlteredPuts(change: SourceChange): {
 
 function checkPut(put: SourceInstance): void {
   const { name, id, version, interfaces, metadata, status, draining, weight, ...rest } = put;
-  const { maintenance, warning, consul: _consul, ...others } = rest;
+  const { maintenance, warning, presumed, consul: _consul, ...others } = rest;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
     throw new RegistryError('validation_error', `${unknown} is not a known field; omit it, or put it under metadata.`);
@@ -37,7 +37,7 @@ function checkPut(put: SourceInstance): void {
   if (!statuses.includes(status)) {
     throw new RegistryError('validation_error', 'status must be "up", "unhealthy" or "unknown".');
   }
-  for (const [field, value] of Object.entries({ maintenance, warning })) {
+  for (const [field, value] of Object.entries({ maintenance, warning, presumed })) {
     if (value !== undefined && typeof value !== 'boolean')
       throw new RegistryError('validation_error', `${field} must be true or false.`);
   }

@@ -81,7 +81,13 @@ export class LocalSources implements SourceService {
     if (name === this.#context.settings.datacenter && this.#context.state.copies.of(name))
       throw sourceError(name, { type: 'source-refused', cause: 'lease-ended' });
     const refused: ItemRefusal[] = [];
-    const puts = withoutRefused(change.put, (each) => putOfInstance(name, each), refused);
+    // Below that level, a presumed instance is put as `up`, because a refusal would cost it its traffic.
+    const { reportedPresumptions } = this.#context.state.position.has;
+    const puts = withoutRefused(
+      change.put,
+      (each) => putOfInstance(name, reportedPresumptions ? each : { ...each, presumed: false }),
+      refused,
+    );
     const quota = this.#parts.quotas.limit;
     const command = {
       type: 'change-source',

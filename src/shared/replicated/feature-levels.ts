@@ -135,6 +135,9 @@ export const levelFor = {
   restoredHolders: 16,
   /** An instance without checks is marked while only the grace of a mass silence keeps it. */
   graceMarks: 16,
+
+  /** A source can report that its origin only presumes an instance, which then is presumed here too. */
+  reportedPresumptions: 17,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -245,13 +245,13 @@ function tooLarge({ instance: { name, id } }: WantedInstance): RefusedInstance {
 }
 
 /**
- * A record does not show the fields for Consul's API, nor whether its drain or weight comes from an operator. Such an
- * instance is put again, which causes no event if nothing has changed.
+ * A record does not show the fields for Consul's API, nor whether its drain or weight comes from an operator, nor
+ * whether its presumption comes from the origin. Such an instance is put again, which causes no event if nothing has changed.
  */
 function provesEqual(record: InstanceRecord, instance: SourceInstance): boolean {
   const hasMaintenance = ({ draining, maintenance, weight = 100 }: InstanceRecord | SourceInstance) =>
     draining || maintenance || weight !== 100;
-  if (instance.consul || hasMaintenance(record) || hasMaintenance(instance)) return false;
+  if (instance.consul || instance.presumed || hasMaintenance(record) || hasMaintenance(instance)) return false;
   const { version, interfaces, metadata = {}, status = 'up', warning = false } = instance;
   return (
     sortedJson([version, interfaces, metadata, status, warning]) ===

@@ -329,14 +329,16 @@ export class SourceHolder {
     const { put, remove, doubt, isLast } = batch;
     const position = isLast && !this.#cancelWithholding ? this.#position : undefined;
     const omitted = isLast ? this.#omissions() : undefined;
-    const { refused } = await this.#change({
-      put: put.map(({ instance }) => instance),
+    const instances = put.map(({ instance }) => instance);
+    const result = await this.#change({
+      put: instances,
       remove,
       in_sync: isLast,
       ...(doubt.length > 0 && { doubt }),
       ...(position !== undefined && { position }),
       ...(omitted && { omitted }),
     });
+    const refused = await this.#putWithoutPresumptions(instances, result.refused);
     this.#succeeded();
     this.#knownPosition = position ?? this.#knownPosition;
     if (isLast) this.#sentOmissions = omitted?.count ?? 0;
@@ -354,6 +356,22 @@ export class SourceHolder {
     if (!isLast || this.#phase === 'synced') return;
     this.#phase = 'synced';
     this.#emit({ type: 'synced', instances: this.#wanted.size - refusedCount, refused: refusedCount });
+  }
+
+  /**
+   * A member or a gateway of 0.9.0 refuses the field `presumed`. Such instances are put again as `up`, so that they keep
+   * their traffic.
+   * @returns the refusals that remain
+   */
+  async #putWithoutPresumptions(
+    sent: readonly SourceInstance[],
+    refused: readonly RefusedInstance[],
+  ): Promise<readonly RefusedInstance[]> {
+    const invalid = new Set(refused.filter(({ error }) => error === 'validation_error').map(keyOf));
+    const put = sent.flatMap(({ presumed, ...plain }) => (presumed && invalid.has(keyOf(plain)) ? plain : []));
+    if (put.length === 0) return refused;
+    const repeated = new Set(put.map(keyOf));
+    return [...refused.filter((each) => !repeated.has(keyOf(each))), ...(await this.#change({ put })).refused];
   }
 
   #omissions(): Omissions | undefined {

@@ -2,6 +2,7 @@
 
 import { errorText } from '../../shared/base/text/error-text.ts';
 import { shortLine } from '../../shared/base/text/printable.ts';
+import { isPresumed } from '../../shared/model/presumptions.ts';
 import type { WatchedRecord } from '../../shared/model/results.ts';
 import { maxChangeBytes } from '../../shared/model/sources/source-service.ts';
 import { conditionOfRecord, type HealthState } from '../../shared/replicated/conditions.ts';
@@ -60,7 +61,7 @@ export function copyOf(record: RegionRecord, key: InstanceKey): RegionCopy | str
   }
 }
 
-/** A copy has neither checks nor a presumption, so it gets the status that gives it the same traffic as its original. */
+/** A copy has no checks, so its put has the status that gives it the same traffic as its original. */
 const statusOfCopy: Readonly<Record<HealthState, Status>> = {
   up: 'up',
   warning: 'up',
@@ -70,11 +71,12 @@ const statusOfCopy: Readonly<Record<HealthState, Status>> = {
   unhealthy: 'unhealthy',
 };
 
-function stateOf(record: RegionRecord): Pick<SourceInstance, 'status' | 'maintenance' | 'warning'> {
+function stateOf(record: RegionRecord): Pick<SourceInstance, 'status' | 'maintenance' | 'warning' | 'presumed'> {
   const { health, drain } = conditionOfRecord(record as InstanceRecord);
   return {
     status: statusOfCopy[health],
     ...(drain === 'maintenance' && { maintenance: true }),
     ...(health === 'warning' && { warning: true }),
+    ...(isPresumed(record) && { presumed: true }),
   };
 }

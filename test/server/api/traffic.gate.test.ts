@@ -194,7 +194,10 @@ test.each(
   const found = await addresses(services.map(({ name }) => name));
   for (const [at, { name, has }] of services.entries()) {
     const returned = [...new Set(found[at]?.map(stateAt))].sort();
-    const allowed = expected(has.filter((state) => !isWait || state !== 'presumed'), through).sort();
+    const allowed = expected(
+      has.filter((state) => !isWait || state !== 'presumed'),
+      through,
+    ).sort();
     if (returnsOne && allowed.length > 1)
       expect(
         allowed.map((state) => [state]),
@@ -294,8 +297,8 @@ test('a service without an address for xDS is not reported for xDS', async () =>
 
 describe('in a record and in its copy', () => {
   const stateOf = (record: InstanceRecord) => conditionOfRecord(record).drain ?? conditionOfRecord(record).health;
-  /** A copy has no checks and gets no presumption from its original. */
-  const copied = (state: TrafficState) => (state === 'unchecked' ? 'unhealthy' : state === 'presumed' ? 'up' : state);
+  /** A copy has no checks. */
+  const copied = (state: TrafficState) => (state === 'unchecked' ? 'unhealthy' : state);
   const originals = new Map<string, InstanceRecord>();
   let leaseId: number | undefined;
 
@@ -335,6 +338,14 @@ describe('in a record and in its copy', () => {
   test('status=serving selects the copies that DNS prefers', async () => {
     const preferred = (await preferredByDns('service.us.consul')).map((id) => `us-${id}`);
     expect(idsOf(await client.list({ status: 'serving', datacenter: 'us' }))).toEqual(preferred);
+  });
+
+  test('no wait accepts the copy of a presumed instance', async () => {
+    const waits = ['svcpresumedpresumed', 'svcuppresumed'].map((name) => client.resolve([name], { datacenter: 'us' }));
+    expect(await Promise.allSettled(waits)).toMatchObject([
+      { reason: { message: expect.stringContaining('when the source us confirms it') } },
+      { value: { svcuppresumed: { id: 'us-svcuppresumed-up' } } },
+    ]);
   });
 
   test('MCP names a region whose only instance is presumed', async () => {

@@ -50,9 +50,9 @@ export class CopyChecks {
 
   /** Returns the instances that only the origin has or only the copy has, or that differ between them. */
   get differences(): readonly string[] {
-    // The copy of a presumed instance has the presumed status, so that it gets the same traffic.
-    const statusOf = (instance: Instance) =>
-      (!instance.registration.datacenter && instance.presumed) || instance.status;
+    // The copy of an instance that is presumed to be unhealthy has that status, so that it gets the same traffic.
+    const statusOf = ({ status, presumed }: Instance) =>
+      presumed === 'unhealthy' ? presumed : `${status}${presumed ? `, presumed ${presumed}` : ''}`;
     const lineOf = (key: string, instance: Instance) => `${key} ${statusOf(instance)} ${descriptionOf(instance)}`;
     const originals = [...this.#origin.state.catalog.all()]
       .filter(({ registration }) => registration.name !== uncopiedService)
@@ -107,7 +107,9 @@ export class CopyChecks {
     if (command.type !== 'change-source' && instance.status !== 'unknown')
       this.#violate('needless-event', `the command ${command.type} makes ${key} ${instance.status}`);
     if (!previous) return;
-    const isSameState = previous.status === instance.status && previous.presumed === instance.presumed;
+    const stateOf = ({ status, presumed, registration }: Instance) =>
+      [status, presumed, registration.reported?.presumed].join();
+    const isSameState = stateOf(previous) === stateOf(instance);
     if (isSameState && descriptionOf(previous) === description)
       this.#violate('needless-event', `${key} has not changed, and gets the event ${type}`);
     const [before, after] = [registeredStep(past, previous), registeredStep(past, instance)];

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import type { SourceChange } from '../../../src/shared/replicated/sources/sources.ts';
 import { withholdMs } from '../../../src/sync/holder/source-holder.ts';
 import { RegionFollower, type RegionFollowerOptions } from '../../../src/sync/regions/region-follower.ts';
 import { SyncRunner } from '../../../src/sync/sync-runner.ts';
@@ -22,7 +23,7 @@ function world(...ids: readonly string[]) {
     return follower;
   };
   const statuses = () => Object.fromEntries([...copies].map(([id, { status }]) => [id, status]));
-  return { region, copies, changes, refusing, source, follow, statuses };
+  return { region, local, copies, changes, refusing, source, follow, statuses };
 }
 
 test('copies the state of each instance, but neither the members nor the copies of the peer region', async () => {
@@ -42,6 +43,33 @@ test('copies a presumed instance as up', async () => {
   region.put('restarted', { status: 'unknown', presumed: 'up' });
   await follow();
   expect(statuses()).toEqual({ 'us-restarted': 'up' });
+});
+
+test('marks the copy of a presumed instance until its original is observed', async () => {
+  const { region, copies, follow } = world();
+  region.put('a', { status: 'unknown', presumed: 'up' });
+  await follow();
+  expect(copies.get('us-a')).toMatchObject({ status: 'up', presumed: true });
+  region.put('a');
+  await pass();
+  expect(copies.get('us-a')).not.toHaveProperty('presumed');
+});
+
+test('puts the copy of a presumed instance as up if the member does not know the mark', async () => {
+  const { region, copies, follow, local, source } = world();
+  const { change } = local.sources;
+  local.sources.change = async (input) => {
+    const { put = [], ...rest } = input as SourceChange;
+    const marked = put.filter(({ presumed }) => presumed);
+    await change({ ...rest, put: put.filter((each) => !marked.includes(each)) });
+    return {
+      revision: 1,
+      refused: marked.map(({ name, id }) => ({ name, id, error: 'validation_error', message: '' })),
+    };
+  };
+  region.put('a', { status: 'unknown', presumed: 'up' });
+  await follow();
+  expect([copies.get('us-a')?.status, source.omitted]).toEqual(['up', undefined]);
 });
 
 test('copies the environment and the mark for sharing, but not what the peer says about its own callers', async () => {

@@ -21,11 +21,11 @@ const unusedTtl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_aft
  * @throws RegistryError if the put must not enter the log
  */
 export function putOfInstance(source: string, instance: SourceInstance): SourcePut {
-  const { status, draining, maintenance, warning, consul } = instance;
+  const { status, draining, maintenance, warning, presumed, consul } = instance;
   const plain = plainRegistrationOf(instance, instance.id, unusedTtl);
   // Consul's reads and DNS derive their weights from the instance's weight, as for a service that registers itself.
   const weight = instance.weight ?? (consul && Math.min(consul.weights.passing * defaultWeight, maxWeight));
-  const put = sourcePutOf(source, plain, { status, draining, weight, maintenance, warning, consul });
+  const put = sourcePutOf(source, plain, { status, draining, weight, maintenance, warning, presumed, consul });
   checkSizeOfPart(plain, registrationToJson(put.registration));
   // The stored form of Consul's fields has its own schema and size limit, so such a put gets the leader's whole check.
   if (consul) checkSourcePut(source, put);

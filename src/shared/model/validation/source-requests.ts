@@ -141,6 +141,9 @@ export const sourceInstance = z.strictObject(
     warning: flag
       .optional()
       .describe('true: a check of the instance has a warning. This has an effect only while the instance is up.'),
+    presumed: flag
+      .optional()
+      .describe('true: the origin only presumes the status up. The instance is then unknown, and keeps its traffic.'),
     consul: consulService.optional().describe("What Consul's API and DNS show of an instance that comes from Consul."),
   } satisfies Record<keyof SourceInstance, z.ZodType>,
   notAnObject,

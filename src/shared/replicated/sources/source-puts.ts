@@ -65,11 +65,12 @@ export function checkSizeOfPart(part: Registration, wholeJson: string): void {
 
 /** Returns the one form in which the log stores a report, or `undefined` if all its fields have their defaults. */
 export function storedReport(report: SourceReport): SourceReport | undefined {
-  const { draining = false, weight = defaultWeight, maintenance = false, warning } = report;
+  const { draining = false, weight = defaultWeight, maintenance = false, warning, presumed } = report;
   const stored = {
     ...shownOf({ draining: draining || Boolean(maintenance), weight }),
     ...(maintenance && { maintenance: true }),
     ...(warning && { warning: true }),
+    ...(presumed && { presumed: true }),
   };
   return Object.keys(stored).length > 0 ? stored : undefined;
 }

@@ -31,6 +31,8 @@ export interface SourceInstance extends InstanceKey {
   readonly maintenance?: boolean | undefined;
   /** True if a check of the instance has a warning. This has an effect only while the instance is `up`. */
   readonly warning?: boolean | undefined;
+  /** True if the origin only presumes the status `up`. The instance is then `unknown`, and keeps its traffic. */
+  readonly presumed?: boolean | undefined;
   /** What Consul's API and DNS show of an instance that comes from Consul. */
   readonly consul?: Omit<ConsulService, 'agent' | 'checks'> | undefined;
 }

@@ -84,6 +84,10 @@ export const sourceCodecs: Pick<Table, SourceCommand['type']> = {
   'change-source': {
     field: 'changeSource',
     level: levelFor.sources,
+    levelOfContent: ({ puts }) =>
+      puts.some(({ registration }) => registration.reported?.presumed)
+        ? levelFor.reportedPresumptions
+        : levelFor.sources,
     toWire: ({
       name,
       leaseId,

@@ -8,7 +8,7 @@ import { unpackRegistration } from '../../../shared/replicated/instance-header.t
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { inService } from '../../../shared/replicated/maintenance.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
-import type { ChangeType, Registration } from '../../../shared/replicated/records.ts';
+import type { ChangeType, Registration, Status } from '../../../shared/replicated/records.ts';
 import type {
   ChangeSourceCommand,
   RefusedItem,
@@ -64,6 +64,18 @@ export const instancesPerPause = 500;
 /** A drain is Consul's maintenance if it has a reason. */
 const reportedMaintenance = writeReason({ kind: 'source-maintenance' });
 
+/** Returns whether only a cold start of this cluster has made an instance presumed, and not a report of its source. */
+export function isLeftByRestart({ presumed, registration }: InstanceHeader): boolean {
+  return presumed !== undefined && !registration.reported?.presumed;
+}
+
+/** Returns the instance with the status that its source has put. */
+function withReportedStatus(instance: Instance, status: Status): Instance {
+  const put = withPresumption({ ...instance, status }, undefined);
+  if (status !== 'up' || !instance.registration.reported?.presumed) return put;
+  return withPresumption({ ...put, status: 'unknown' }, presumptionOf(put));
+}
+
 const bytesOf = (registration: RegistrationHeader): number =>
   memoryOfHeader(registration) + indexMemoryOf(registration);
 
@@ -79,6 +91,7 @@ export class SourceInstances {
   readonly #leaseIds = new Set<number>();
   #bytes = 0;
   #presumed = 0;
+  #leftByRestart = 0;
 
   constructor(name: string, host: SourceHost, catalog: Catalog) {
     this.#name = name;
@@ -90,9 +103,14 @@ export class SourceInstances {
     return this.#leaseIds.size;
   }
 
-  /** Whether some instances still keep their traffic from before a cold start. */
+  /** Whether some instances still keep their traffic from before a cold start of this cluster or of their origin. */
   get hasPresumed(): boolean {
     return this.#presumed > 0;
+  }
+
+  /** See `isLeftByRestart`. */
+  get hasLeftByRestart(): boolean {
+    return this.#leftByRestart > 0;
   }
 
   /** The iteration may continue after a change. */
@@ -124,7 +142,7 @@ export class SourceInstances {
     this.#catalog.add(instance);
     this.#leaseIds.add(instance.leaseId);
     this.#bytes += bytesOf(instance.registration);
-    if (instance.presumed) this.#presumed++;
+    this.#countPresumption(instance, 1);
   }
 
   /**
@@ -197,7 +215,7 @@ export class SourceInstances {
     this.#catalog.remove(instance);
     this.#leaseIds.delete(instance.leaseId);
     this.#bytes -= bytesOf(instance.registration);
-    if (instance.presumed) this.#presumed--;
+    this.#countPresumption(instance, -1);
     this.#host.counters.revision++;
     this.#host.record(type, instance, instance, actor, reason);
   }
@@ -218,7 +236,13 @@ export class SourceInstances {
     this.#catalog.replace(before, after);
     if (before.registration !== after.registration)
       this.#bytes += bytesOf(after.registration) - bytesOf(before.registration);
-    this.#presumed += (after.presumed ? 1 : 0) - (before.presumed ? 1 : 0);
+    this.#countPresumption(before, -1);
+    this.#countPresumption(after, 1);
+  }
+
+  #countPresumption(instance: InstanceHeader, change: 1 | -1): void {
+    if (instance.presumed) this.#presumed += change;
+    if (isLeftByRestart(instance)) this.#leftByRestart += change;
   }
 
   get #actor(): string {
@@ -240,7 +264,7 @@ export class SourceInstances {
   #add({ registration, status }: SourcePut): void {
     const { counters, tombstones } = this.#host;
     // The fields have the same order as in `CommandExecutor`, so that V8 uses one hidden class for all instances.
-    const instance: Instance = {
+    const added: Instance = {
       registration,
       leaseId: counters.nextLeaseId++,
       status,
@@ -252,6 +276,7 @@ export class SourceInstances {
       maintenance: this.#maintenanceAfter(registration, undefined),
       checks: undefined,
     };
+    const instance = registration.reported?.presumed ? withReportedStatus(added, status) : added;
     // A copy leaves the tombstone of a local instance, whose process must still learn that it has to register again.
     if (registration.datacenter === undefined) tombstones.clear(registration.name, registration.id);
     this.include(instance);
@@ -260,15 +285,16 @@ export class SourceInstances {
 
   #update(before: Instance, put: SourcePut): void {
     const { counters } = this.#host;
-    const { status } = put;
     const isSame = registrationToJson(put.registration) === registrationToJson(before.registration);
-    if (isSame && status === before.status && !before.presumed) return;
     const registration = isSame ? before.registration : put.registration;
+    const reported = withReportedStatus({ ...before, registration }, put.status);
+    const { status, presumed } = reported;
+    if (isSame && status === before.status && presumed === before.presumed) return;
     const maintenance = this.#maintenanceAfter(registration, before);
     const revision = ++counters.revision;
-    const instance = withPresumption({ ...before, registration, status, maintenance, revision }, undefined);
+    const instance = { ...reported, maintenance, revision };
     this.#replace(before, instance);
-    const isWorse = status !== 'up' && (status !== before.status || before.presumed !== undefined);
+    const isWorse = status !== 'up' && (status !== before.status || presumed !== before.presumed);
     const reason = isWorse ? writeReason({ kind: 'source-reports', source: this.#name, status }) : undefined;
     this.#host.record(isSame && status !== before.status ? 'status' : 'updated', instance, before, this.#actor, reason);
   }

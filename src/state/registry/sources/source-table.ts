@@ -39,7 +39,7 @@ import type {
 } from '../../../shared/replicated/sources/source-commands.ts';
 import { maxSources, type SourceRecord } from '../../../shared/replicated/sources/sources.ts';
 import { yieldsToCommand } from '../yielding-previews.ts';
-import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
+import { instancesPerPause, isLeftByRestart, type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
 
 /**
@@ -289,7 +289,7 @@ export class SourceTable {
       if (item) refused.push(item);
       yield;
     }
-    if (command.inSync && state.instances.hasPresumed) yield* this.#endingPresumptions(state);
+    if (command.inSync && state.instances.hasLeftByRestart) yield* this.#endingPresumptions(state);
     const { leaseMs, wallMs, entryIndex, revision } = this.#host.counters;
     // A holder that may not remove an instance would keep it `up` for ever, so it loses the source, which then ages.
     if (refused.length > refusedPuts) {
@@ -314,9 +314,8 @@ export class SourceTable {
   /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
   *#endingPresumptions(state: SourceState): Sliced<void> {
     const reason = writeReason({ kind: 'source-silent-since-restart', source: state.source.name });
-    const isPresumed = ({ presumed }: InstanceHeader): boolean => presumed !== undefined;
     const doubt = (instance: InstanceHeader): void => state.instances.makeUnknown(instance, reason);
-    yield* sweeping(state, yield* state.instances.ordering(), isPresumed, doubt);
+    yield* sweeping(state, yield* state.instances.ordering(), isLeftByRestart, doubt);
   }
 
   *#deleting(command: DeleteSourceCommand): Sliced<SourceResult> {

@@ -59,6 +59,7 @@ export function randomPut(random: SeededRandom, source: string): Record<keyof So
     weight: usually([undefined, 1, 100, 65_535], [0, 1.5, 65_536, 2 ** 32]),
     maintenance: flag(),
     warning: flag(),
+    presumed: flag(),
     consul: random.integer(3) === 0 ? consul : undefined,
   };
 }
