@@ -72,7 +72,8 @@ export class LastAddresses {
     this.#bytes += memoryOfHeader(registration);
     // A silent instance has lost its leadership for certain.
     const remembered = { ...instance, leaderToken: undefined };
-    this.#byService.getOrInsert(registration.name, new Map()).set(registration.id, remembered);
+    const instances = this.#byService.get(registration.name) ?? new Map();
+    this.#byService.set(registration.name, instances.set(registration.id, remembered));
   }
 
   #forget({ registration: { name, id } }: InstanceHeader): void {

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { timeLimit } from '../../background/time-limit.ts';
 import { live } from './live.ts';
 
 const day = `
@@ -10,7 +9,7 @@ service db health=agent on=h1,h2 min_up=0
 150s end
 `;
 
-test('simultaneous reboots take turns for a self-registered service', { timeout: timeLimit(120_000) }, async () => {
+test('simultaneous reboots take turns for a self-registered service', async () => {
   const { breaches, text } = await live(day);
   expect(breaches, text).toEqual([]);
   expect(text.match(/the restart of h\d has succeeded/g), text).toHaveLength(2);
