@@ -14,7 +14,7 @@ type RunsOn = (node: InstanceRecord, record: InstanceRecord) => boolean;
 const isNamed = (node: InstanceRecord, name: string | undefined): boolean =>
   nodeNameOf(node)?.toLowerCase() === name?.toLowerCase();
 
-/** The drained nodes besides the one that a run restarts. */
+/** Knows the drains of the nodes besides the one that a run restarts. */
 export class DrainedNodes {
   readonly #nodes: readonly InstanceRecord[];
   readonly #runsOn: RunsOn;
@@ -22,8 +22,8 @@ export class DrainedNodes {
 
   static async besides(own: string, runsOn: RunsOn, restart: TargetContext): Promise<DrainedNodes> {
     const nodes = await listNodes(restart.client, { signal: restart.stopped });
-    const drained = nodes.filter((each) => each.draining && !isNamed(each, own));
-    return new DrainedNodes(drained, runsOn, restart);
+    const others = nodes.filter((each) => !isNamed(each, own));
+    return new DrainedNodes(others, runsOn, restart);
   }
 
   private constructor(nodes: readonly InstanceRecord[], runsOn: RunsOn, restart: TargetContext) {
@@ -33,25 +33,39 @@ export class DrainedNodes {
   }
 
   /**
-   * Returns the instances of one service, with those on these nodes as draining. It adds the instances that have left such a
-   * node since its drain, because their service has not become smaller.
+   * Returns the instances of one service, with those on drained nodes as draining. It adds the instances that have left a node
+   * during its drain, because their service has not become smaller.
+   * @param returnsToNode whether such an instance still counts when that drain has ended. A program can need longer to start
+   * than its node, but Kubernetes has moved a pod elsewhere.
    */
-  async applyTo(listed: readonly InstanceRecord[], removals: readonly PastChange[]): Promise<InstanceRecord[]> {
-    const gone = removals.filter(
-      (each) => this.#nodeOf(recordOf(each)) && !listed.some(({ id }) => id === each.record.id),
-    );
+  async applyTo(
+    listed: readonly InstanceRecord[],
+    removals: readonly PastChange[],
+    returnsToNode: boolean,
+  ): Promise<InstanceRecord[]> {
+    const gone = removals.filter((each) => {
+      const node = this.#nodeOf(recordOf(each));
+      return node && (node.draining || returnsToNode) && !listed.some(({ id }) => id === each.record.id);
+    });
     const drains = gone.length > 0 ? await readDrainChanges(agentService, defaultDueMs, this.#restart) : [];
     const stopped = gone.filter((removal) => {
       const node = this.#nodeOf(recordOf(removal));
-      const drain = drains.find((each) => node && isNamed(node, nodeNameOf(recordOf(each))));
-      return removal.revision > (drain?.revision ?? 0);
+      const later = drains.filter(
+        (each) => node && each.revision > removal.revision && isNamed(node, nodeNameOf(recordOf(each))),
+      );
+      // The first change after the removal has ended the drain, if the node was drained then.
+      const next = later.at(-1);
+      return next ? returnsToNode && !next.record.draining : node?.draining;
     });
-    return [...listed, ...stopped.map(recordOf)].map((each) =>
-      this.#nodeOf(each) ? { ...each, draining: true } : each,
-    );
+    return [
+      ...listed.map((each) => (this.#nodeOf(each)?.draining ? { ...each, draining: true } : each)),
+      ...stopped.map((each) => ({ ...recordOf(each), draining: true })),
+    ];
   }
 
+  /** Two nodes can have one address, and then a drained one counts. */
   #nodeOf(record: InstanceRecord): InstanceRecord | undefined {
-    return this.#nodes.find((node) => this.#runsOn(node, record));
+    const nodes = this.#nodes.filter((node) => this.#runsOn(node, record));
+    return nodes.find(({ draining }) => draining) ?? nodes[0];
   }
 }

@@ -34,7 +34,7 @@ export async function guardPods(node: string, restart: TargetContext): Promise<v
   const listed = await listServices(client, names);
   for (const record of new Map(pods.map((each) => [`${each.name} ${environmentOf(each)}`, each])).values()) {
     const ofService = listed.filter(({ name }) => name === record.name);
-    const all = await drained.applyTo(ofService, await readRecentRemovals(record.name, restart));
+    const all = await drained.applyTo(ofService, await readRecentRemovals(record.name, restart), false);
     const instances = all.filter((each) => environmentOf(each) === environmentOf(record));
     const ids = instances.filter((each) => machineOf(each) === machine).map(({ id }) => id);
     const seen = await judgeMinimum({ record, instances, ids }, { ...restart, request: {} });

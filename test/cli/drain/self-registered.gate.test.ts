@@ -119,7 +119,7 @@ test.each(['the peer fails', 'the other node is drained'])('a node loses its tur
 });
 
 test.each(['itself', 'its agent'])(
-  'an instance that was registered by %s waits for the drain of the other node, even after the peer has stopped there',
+  'an instance that was registered by %s waits until the peer that has stopped on a drained node is back',
   async (registrant) => {
     const { client, host, orders, restartOf } = await start();
     if (registrant === 'itself') await orders(1);
@@ -132,6 +132,19 @@ test.each(['itself', 'its agent'])(
     await client.deregister({ name: 'orders', id: 'orders-2' });
     await expect(restartOf('h1').drain()).rejects.toMatchObject(heldBack);
     await other.takeBack();
+    // The program needs longer to start than its node.
+    await expect(restartOf('h1').drain()).rejects.toMatchObject(heldBack);
+    await orders(2);
     expect(await restartOf('h1').drain()).toBe('draining');
   },
 );
+
+test('a peer that has left before the drain of its node holds nothing back', async () => {
+  const { client, orders, restartOf } = await start();
+  for (const number of [1, 2]) await orders(number);
+  await client.deregister({ name: 'orders', id: 'orders-2' });
+  const other = restartOf('h2');
+  await other.drain();
+  await other.takeBack();
+  expect(await restartOf('h1').drain()).toBe('draining');
+});

@@ -162,7 +162,7 @@ export const restartMutations: readonly Mutation[] = [
     problem: null,
     title: 'The reboot of a node counts the self-registered instances on drained nodes',
     file: 'src/cli/drain/self-registered.ts',
-    search: 'await drained.applyTo(listed, removals)',
+    search: 'await drained.applyTo(listed, removals, true)',
     replacement: 'listed',
     caughtBy: [{ test: 'test/simulation/fleet/node-turns.gate.test.ts', named: 'take turns' }],
   },

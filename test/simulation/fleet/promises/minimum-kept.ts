@@ -62,13 +62,12 @@ export class MinimumKept {
 
   /**
    * Returns when a guarded restart last stopped a place, or -1. The stop of an uncovered place is known only to other reboots,
-   * and only while its node drains, which lasts at least until the boot and its proof.
+   * and only for the ten minutes that the manual states.
    */
   #guardedStopMs(place: Place, isReboot: boolean): number {
     const stoppedMs = this.#stoppedAtMs.get(place) ?? -1;
     if (!this.#uncovered.has(place)) return stoppedMs;
-    const bootMs = this.#fleet.machinesOf([place.host])[0]?.bootsMs.find((atMs) => atMs > stoppedMs) ?? Infinity;
-    return isReboot && this.#fleet.truth.nowMs < bootMs + proofMs ? stoppedMs : -1;
+    return isReboot && this.#fleet.truth.nowMs < stoppedMs + 600_000 ? stoppedMs : -1;
   }
 
   /** A restart keeps one process of a service that had two. A clean stop outside a guarded restart looks like a scale-in. */
