@@ -18,6 +18,8 @@ test.each([
   ['--check tcp --remove-after 90', 90],
   ['--check tcp', 600],
   ['--check http --unhealthy-after 40', 600],
+  ['--check http --check-interval 15m', 2_700],
+  ['--check http --unhealthy-after 15m', 2_700],
 ])('with "%s", a failed instance is removed after %i s', async (flags, removeAfter) => {
   expect(await registered(flags)).toEqual({ err: '', removeAfter });
 });
