@@ -8,6 +8,7 @@
 import { heartbeatsMissing } from '../../shared/replicated/checks/checks.ts';
 import { conditionOf, isServing } from '../../shared/replicated/conditions.ts';
 import type { EventHeader, InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import { memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import type { ProjectionHost } from '../../state/registry/projection.ts';
 
@@ -51,10 +52,18 @@ export class LastAddresses {
     else if (previous && isServing(previous)) this.#remember(previous);
   }
 
+  /** Forgets the instances of a service in one environment, because an operator has said that they are gone for good. */
+  retire(service: string, environment: Environment): void {
+    const instances = [...(this.of(service)?.values() ?? none)];
+    for (const instance of instances)
+      if ((instance.registration.metadata.environment ?? 'production') === environment) this.#forget(instance);
+    if (instances.length > 0) this.#ended = [...this.#ended, service];
+  }
+
   /** Call this before the events of each command. */
   pass(): void {
     if (this.#byService.size === 0 || this.#isInGrace) return;
-    this.#ended = [...this.#byService.keys()];
+    this.#ended = [...this.#ended, ...this.#byService.keys()];
     this.#byService.clear();
     this.#bytes = 0;
   }

@@ -140,7 +140,7 @@ test('status says how long DNS and xDS keep the addresses of a mass silence', ()
   world.wait(30, ...names);
   world.apply({ type: 'note-cluster', silence: { lasts: true, hosts: 5, silentHosts: 5, graceMs: 600_000 } }, '');
   for (const name of names) world.lapse(name);
-  expect(status()).toContain('keeps their addresses in DNS and xDS for up to 10 min.');
+  expect(status()).toContain('For the first 10 min, DNS and xDS keep their addresses');
 });
 
 test('a mass silence is the only cause that status names, until it ends', () => {

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { run } from '../../../cli/command-line.ts';
 import { call } from '../../../harness/rest.ts';
 import { useVirtualTime } from '../../../virtual-time.ts';
 import { serveXds } from '../xds/xds-client.ts';
@@ -95,9 +96,9 @@ test('a drained, a deregistered and a leading instance are no last addresses of 
   expect([await find('leader.web.service'), await assigned('leader.web')]).toEqual([[], []]);
 });
 
-test('the last addresses stay in their environments', async () => {
+test('the last addresses stay in their environments, until an operator retires the service there', async () => {
   const inEnvironment = (environment: string) => ({ metadata: { environment } });
-  const { clock, find } = await startFleet({
+  const { clock, url, find } = await startFleet({
     1: inEnvironment('staging'),
     2: inEnvironment('pr-1-on-staging'),
     3: inEnvironment('production'),
@@ -110,6 +111,9 @@ test('the last addresses stay in their environments', async () => {
   expect(await found()).toEqual(before);
   await clock.advance(7_000);
   expect(await found()).toEqual(before);
+
+  expect(await run(['expect', 'web', '0', '--environment', 'staging', '--url', url])).toMatchObject({ code: 0 });
+  expect(await found()).toEqual(before.with(1, []));
 });
 
 test('an only instance that dies before the others leaves DNS for good', async () => {
