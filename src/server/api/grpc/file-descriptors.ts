@@ -32,6 +32,8 @@ function complete(file: IFileDescriptorProto, files: readonly IFileDescriptorPro
 /** @param used collects the type names of all fields */
 function completeMessage(message: IDescriptorProto, used: Set<string>): void {
   for (const nested of message.nestedType ?? []) completeMessage(nested, used);
+  // The end of a reserved range is exclusive in a descriptor, but protobufjs writes the last number.
+  for (const range of message.reservedRange ?? []) range.end = (range.end ?? 0) + 1;
   for (const field of message.field ?? []) {
     const { name = '', typeName, oneofIndex } = field;
     // protobufjs gives the fields of google.protobuf.Value their JSON names. With those names, Python cannot read a
