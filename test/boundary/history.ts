@@ -67,6 +67,7 @@ export class History {
   async restartRegistry(): Promise<void> {
     this.titles.push('the registry restarts');
     await this.#site.restart();
+    for (const instance of this.model.instances) instance.isPresumed = true;
     await this.#pass(3_000);
   }
 
@@ -136,6 +137,7 @@ export class History {
   }
 
   #register(instance: Instance, ttl: object): Promise<unknown> {
+    instance.isPresumed = false;
     return this.#site.write('POST', 'services', { ...registrationOf('web', instance), ttl });
   }
 

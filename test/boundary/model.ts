@@ -15,6 +15,8 @@ export interface Instance {
   readonly isMarked?: boolean;
   isDrained?: boolean;
   isSilent?: boolean;
+  /** The instance has not reported since the registry restarted. */
+  isPresumed?: boolean;
 }
 
 /** Each field is an environment. */

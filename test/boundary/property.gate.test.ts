@@ -44,9 +44,9 @@ const decidingClaims = new Set<string>();
 useIdleClock();
 
 async function expectResult(reader: Reader, caller: Caller, reached: readonly Instance[], history: History) {
-  const wanted = chosenAmong(reached, reader.choice);
+  const wanted = chosenAmong(reader.isWait ? reached.filter(({ isPresumed }) => !isPresumed) : reached, reader.choice);
   const message = `${JSON.stringify(caller)} asks ${reader.title}, after:\n${history.titles.join('\n')}\n`;
-  const expected = reader.returnsOne && wanted.length > 0 ? [expect.toBeOneOf(wanted)] : wanted;
+  const expected = reader.isWait && wanted.length > 0 ? [expect.toBeOneOf(wanted)] : wanted;
   const check = async () => expect(numbersIn(await reader.read()), message).toEqual(expected);
   await (reader.isFollowing ? vi.waitFor(check, { timeout: patienceMs, interval: 10 }) : check());
 }

@@ -23,8 +23,8 @@ export interface Reader {
   readonly choice: Choice;
   /** Returns a response that contains the addresses of the instances. */
   read(): Promise<unknown> | unknown;
-  /** The reader returns a single instance of those that qualify. */
-  readonly returnsOne?: true;
+  /** The reader is a wait, which returns a single instance of those that qualify, and none that is only presumed. */
+  readonly isWait?: true;
   /** The reader is notified of changes, so its result follows with a delay. */
   readonly isFollowing?: true;
   /** A following reader collects here whatever it has shown, however briefly. */
@@ -114,7 +114,7 @@ async function withoutClient(site: Site, caller: Caller, ofToken: Headers): Prom
     caller.host || caller.token
       ? { title: 'the member, DNS over HTTP', choice, read: readDns }
       : overDns('the member', site.dnsPort, caller),
-    { title: 'MCP', choice, returnsOne: true, read: () => ask('wait_for', waiting) },
+    { title: 'MCP', choice, isWait: true, read: () => ask('wait_for', waiting) },
     following('a blocking query', 'all', () => blockingQueries(site.url, healthPath(caller), headers)),
     following('xDS', choice, () => assignments(site.grpcAddress, name, headers)),
   ];
