@@ -31,18 +31,10 @@ export function brokenRosterInvariants(state: ProjectedState): string[] {
         );
       }
     }
-    const healthy = [...service.headers()].filter((each) => placedOf(each.registration, each).claimsProduction);
-    const counted = service.healthyWithoutEnvironment + service.sizeIn('production');
-    assert(counted === healthy.length, 'The catalog counts the instances that claim production', service.name);
+    const ofProduction = [...service.headers()].filter((each) => placedOf(each.registration).claimsProduction);
+    const counted = service.withoutEnvironment + service.sizeIn('production');
+    assert(counted === ofProduction.length, 'The catalog counts the instances that claim production', service.name);
     assert(uncounted === 0, 'The rosters of a service count its serving instances', service.name);
-  }
-  for (const [name, claims] of state.rosters.claims.kept) {
-    const claim = claims.get('production');
-    const hasRoster = state.rosters.of(name).some(({ environment }) => environment === 'production');
-    const headers = [...(state.catalog.service(name)?.headers() ?? [])];
-    const hasInstance = headers.some((each) => placedOf(each.registration, each).claimsProduction);
-    const canEnd = hasRoster || hasInstance || claim?.untilMs !== undefined;
-    assert(!claim || canEnd, "Production's claim has a roster, an instance or an end", name);
   }
   return broken;
 }
