@@ -54,7 +54,7 @@ class LiveBoundary(unittest.TestCase):
         check([])
         self.writer.deregister("live-kept", "production")
         check([])
-        self.assertRaisesRegex(ManifestError, "in staging, but production claims it", self.writer.get_service, "live-kept")
+        self.assertRaisesRegex(ManifestError, "in staging, but production has it", self.writer.get_service, "live-kept")
         self.writer.expect("live-kept", 0)
         check(["staging"])
 

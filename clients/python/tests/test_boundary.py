@@ -110,7 +110,7 @@ class WithoutSetting(WithRegistry):
         self.registry.state.advance(3_500)
         self.check(cache, [])
         for choose in self.choices_of(self.connect()):
-            self.assertRaisesRegex(ManifestError, 'has instances in staging, but production claims it.*expect web 0"', choose)
+            self.assertRaisesRegex(ManifestError, 'has instances in staging, but production has it .*expect web 0"', choose)
         self.registry.state.advance(100)
         self.check(cache, ["s"])
 

@@ -53,9 +53,10 @@ class BoundaryText(unittest.TestCase):
     def test_names_the_claim_of_a_preview_and_the_command_that_ends_it(self) -> None:
         self.assertEqual(
             boundary_text("db", "a-on-staging", ["staging"], ["staging", "a-on-staging"]),
-            "The service 'db' has instances in staging, but a-on-staging claims it, so a caller in a-on-staging gets only the "
-            "instances in a-on-staging. To call another environment, name it in the lookup. If the service has left "
-            'a-on-staging for good, end the claim with "chora-manifest expect db 0 --environment a-on-staging".',
+            "The service 'db' has instances in staging, but a-on-staging has it too or keeps its name, so a caller in "
+            "a-on-staging gets only the instances in a-on-staging. To call another environment, name it in the lookup. If the "
+            'service has left a-on-staging for good, release the name with '
+            '"chora-manifest expect db 0 --environment a-on-staging".',
         )
 
     def test_names_at_most_five_environments(self) -> None:

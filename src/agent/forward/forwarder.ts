@@ -3,7 +3,12 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { tlsQuestion } from '../../client/calls/plaintext-guard.ts';
-import { environmentHeader, forwardingNodeHeader, lentTokenHeader } from '../../shared/listeners/agent-protocol.ts';
+import {
+  environmentHeader,
+  forwardingNodeHeader,
+  lentTokenHeader,
+  ownEnvironmentHeader,
+} from '../../shared/listeners/agent-protocol.ts';
 import { hostedParameter } from '../../shared/model/nodes/hosted.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { ServiceDefault } from '../config/agent-config.ts';
@@ -83,8 +88,8 @@ export class Forwarder {
     const { kind } = request;
     try {
       if (kind.isRead && kind.isForKeys && !kind.query.has('stale')) return await this.#readKeys(request);
-      // An agent without an environment passes on that of its caller, such as another agent. Nobody else may get that answer.
-      const isShared = request.headers[environmentHeader] === undefined;
+      // A caller, such as another agent, can name its environment in a header. Nobody else may get that answer.
+      const isShared = (request.headers[ownEnvironmentHeader] ?? request.headers[environmentHeader]) === undefined;
       const question = isShared && httpQuestionOf(request.method, kind, request.token);
       if (question) return await this.#readOrRecall(request, question);
       return await this.#pass(request);

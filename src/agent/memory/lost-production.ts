@@ -1,5 +1,5 @@
 /**
- * A cluster that has lost its data has lost production's claims too. If staging registers again first, a caller without an
+ * A cluster that has lost its data has lost the names that production kept too. If staging registers again first, a caller without an
  * environment gets staging there. For that caller, such an answer is as good as an empty one.
  */
 

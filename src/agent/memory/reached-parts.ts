@@ -1,5 +1,5 @@
 /**
- * An old answer can have instances that its caller no longer reaches, because another environment has claimed the service,
+ * An old answer can have instances that its caller no longer reaches, because another environment has the service now,
  * or because an instance has moved. Only the members know the caller's token and their default environment. So the agent
  * asks them for the caller's instances whatever their health is, and keeps only the parts of those environments.
  */

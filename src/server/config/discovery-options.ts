@@ -86,7 +86,7 @@ export const discoveryOptions = [
     fallback: '',
     placeholder: 'NAME',
     description:
-      "environment that a name without one means in DNS, xDS and Consul's API, such as production or staging-qa. Such a name still finds the instances that have no environment, and any value but production shares those with all environments. The value all finds all standard environments together. Default: production if it claims the service",
+      "environment that a name without one means in DNS, xDS and Consul's API, such as production or staging-qa. Such a name still finds the instances that have no environment, and any value but production shares those with all environments. The value all finds all standard environments together. Default: production if it has the service or keeps its name",
   },
   {
     name: 'consul-ids',

@@ -55,14 +55,17 @@ test.each([
   expect(await seenBy(next)).toBe(after);
 });
 
-test("a caller's own header neither changes nor gets a remembered answer", async () => {
-  const agent = await startWithBoth(undefined);
-  const inStaging = () => agent.time.until(agent.send(passing, { headers: { 'x-manifest-environment': 'staging' } }));
-  await seenBy(agent);
-  expect(digitsIn((await inStaging()).text)).toBe('2');
-  agent.path.isCut = true;
-  expect([await seenBy(agent), (await inStaging()).status]).toEqual(['1', 500]);
-});
+test.each(['x-manifest-environment', 'x-manifest-own-environment'])(
+  "a caller's header %s neither changes nor gets a remembered answer",
+  async (name) => {
+    const agent = await startWithBoth(undefined);
+    const inStaging = () => agent.time.until(agent.send(passing, { headers: { [name]: 'staging' } }));
+    await seenBy(agent);
+    expect(digitsIn((await inStaging()).text)).toBe('2');
+    agent.path.isCut = true;
+    expect([await seenBy(agent), (await inStaging()).status]).toEqual(['1', 500]);
+  },
+);
 
 test.each([
   ['a host without an environment', undefined, {}, '', undefined, 'staging'],

@@ -89,7 +89,9 @@ describe.for(protocols)('over %s', (protocol) => {
       await expect.poll(known).toEqual(['pr']);
       await registry.advance(4_000);
       await expect.poll(known).toEqual([]);
-      await expect(client.getService('web')).rejects.toThrow('has instances in staging, but pr-1-on-staging claims it');
+      await expect(client.getService('web')).rejects.toThrow(
+        'has instances in staging, but pr-1-on-staging has it too or keeps its name',
+      );
       await writer.expect({ name: 'web', count: 0, environment: 'pr-1-on-staging' });
       await expect.poll(known).toEqual(['s']);
     });

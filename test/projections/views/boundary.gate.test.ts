@@ -122,7 +122,7 @@ test('says that the claim of production leaves the plain name empty, until that 
   expect(isReady('shop', 'mail')).toBe(false);
   for (const service of ['mail', 'shop'])
     expect(await summaryOf(service)).toMatch(
-      /has instances in staging, but production claims it, .* end the claim with "chora-manifest expect mail 0"\./,
+      /has instances in staging, but production has it too or keeps its name, .* release the name with "chora-manifest expect mail 0"\./,
     );
   expect(await summaryOf('mail', 'staging')).not.toContain('claim');
   endClaim('mail', 'production');
@@ -143,7 +143,7 @@ test.each([
   world.start('mail/b', staging);
   world.wait(seconds);
   world.stop('mail/a');
-  expect(readNotes()).toMatch(/production claims it, .* "chora-manifest expect mail 0"\./);
+  expect(readNotes()).toMatch(/production has it too or keeps its name, .* "chora-manifest expect mail 0"\./);
   endClaim('mail', 'production');
   expect(readNotes()).not.toContain('claim');
 });
@@ -158,7 +158,7 @@ test('says that the claim of a crashed preview hides its base, until that claim 
   for (const service of ['mail', 'shop']) {
     const summary = await summaryOf(service, preview);
     expect(summary).toContain('Its callers in that preview now find no instance.');
-    expect(summary).toContain(`end the claim with "chora-manifest expect mail 0 --environment ${preview}".`);
+    expect(summary).toContain(`release the name with "chora-manifest expect mail 0 --environment ${preview}".`);
   }
   for (const environment of [undefined, 'staging']) expect(await summaryOf('mail', environment)).not.toContain('claim');
   endClaim('mail', preview);

@@ -18,28 +18,29 @@ def boundary_text(service: str, caller: Caller, environments: Sequence[str | Non
     """
     own, is_inside = environment_of_caller(caller), kind_of_caller(caller) == "inside"
     steps = (*(steps_of(own) if own else ()), *(() if is_inside else ("production",)))
-    claimant = next((step for step in steps if step in claims), None)
-    others = sorted(each for each in {each or "production" for each in environments} if each != claimant)
+    holder = next((step for step in steps if step in claims), None)
+    others = sorted(each for each in {each or "production" for each in environments} if each != holder)
     if not others:
         return None
     who = f"a caller in {own}" if own else "a caller without an environment"
-    if claimant:
-        cause = f"{claimant} claims it, so {who} gets only the instances in {claimant}"
+    can_keep_name = holder == "production" or base_of(holder)
+    if holder:
+        reason = "has it too or keeps its name" if can_keep_name else "has it too"
+        cause = f"{holder} {reason}, so {who} gets only the instances in {holder}"
     else:
         cause = f"{who} does not reach {'that environment' if len(others) == 1 else 'those environments'}"
     sentences = [f"The service '{service}' has instances in {_listed(others)}, but {cause}."]
     # The filter ``environment`` does not find an instance without an environment.
     if any(environments):
         sentences.append("To call another environment, name it in the lookup.")
-    if is_inside and not claimant and "production" in others:
+    if is_inside and not holder and "production" in others:
         sentences.append(f'To share production\'s instances with all environments, add "{SHARED_KEY}: true" to their metadata.')
     if own not in (None, "production") and None in environments:
         advice = f"if it is meant for {own}, register it there"
         sentences.append(f"An instance without an environment belongs to production; {advice}.")
-    # Only the claims of production and of previews outlast their instances.
-    if claimant == "production" or base_of(claimant):
-        command = f"chora-manifest expect {service} 0{'' if claimant == 'production' else f' --environment {claimant}'}"
-        sentences.append(f'If the service has left {claimant} for good, end the claim with "{command}".')
+    if can_keep_name:
+        command = f"chora-manifest expect {service} 0{'' if holder == 'production' else f' --environment {holder}'}"
+        sentences.append(f'If the service has left {holder} for good, release the name with "{command}".')
     return " ".join(sentences)
 
 

@@ -41,7 +41,7 @@ export function dnsRoutes({ compat, memberAddresses }: ApiOptions): ServedRoute[
         }
         return andThen(respond(query, request.call, cluster, onlyPassing), (response) => {
           // The records name no environment, but an agent must know that they are production's after a loss of data.
-          if (response.isByClaim) reply.header(environmentHeader, 'production');
+          if (response.hidesOthers) reply.header(environmentHeader, 'production');
           reply.header('cache-control', 'no-store').type('application/dns-message');
           reply.send(encodeResponse(query, response));
         });

@@ -70,7 +70,7 @@ export function respond(
   const name = parseName(labels.slice(0, -1), cluster.datacenter);
   const lookup = new Lookup(type, call, cluster, labels, onlyPassing);
   return andThen(lookup.resolve(name, zone), (found) =>
-    found && lookup.isByClaim ? { ...found, isByClaim: true } : (found ?? responseWith([], zone)),
+    found && lookup.hidesOthers ? { ...found, hidesOthers: true } : (found ?? responseWith([], zone)),
   );
 }
 
@@ -97,7 +97,7 @@ class Lookup {
   readonly #onlyPassing: boolean;
   readonly #followed: string[] = [];
   /** See `ProductionMark`. It is about the name of the question, and not about its aliases. */
-  isByClaim = false;
+  hidesOthers = false;
 
   constructor(type: string, call: Call, cluster: DnsCluster, question: readonly string[], onlyPassing: boolean) {
     this.#type = type;
@@ -110,7 +110,7 @@ class Lookup {
   /** @returns `null` if the name has only aliases that lead in a circle, or too far */
   resolve(name: Name, zone: string): Eventually<Response | null> {
     return andThen(this.#answersOf(name, { datacenter: this.#cluster.datacenter, zone }), (answers) => {
-      if (answers?.isByClaim && this.#followed.length === 0) this.isByClaim = true;
+      if (answers?.hidesOthers && this.#followed.length === 0) this.hidesOthers = true;
       if (!areAliases(answers)) return responseWith(answers, zone);
       const followed = this.#follow(answers);
       if (!answers[0]?.isFallback) return followed;

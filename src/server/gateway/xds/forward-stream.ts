@@ -2,7 +2,7 @@ import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { unescape as percentDecoded } from 'node:querystring';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { maxResponseBytes } from '../../../client/grpc/channel.ts';
-import { environmentHeader } from '../../../shared/listeners/agent-protocol.ts';
+import { environmentHeader, ownEnvironmentHeader } from '../../../shared/listeners/agent-protocol.ts';
 import type { Exchange } from '../../api/grpc/calls.ts';
 import { MessageReader, withPrefix } from '../../api/grpc/protocol/message-reader.ts';
 import type { ServerCall } from '../../api/grpc/protocol/server-call.ts';
@@ -19,21 +19,23 @@ const causedByClient: ReadonlySet<number> = new Set([
   grpcStatus.UNAUTHENTICATED,
 ]);
 
+/** These headers tell the member who asks. */
+const callerHeaders = ['authorization', environmentHeader, ownEnvironmentHeader];
+
 /**
  * Passes the messages of one stream to a member and back, without decoding them. Each direction waits until its
  * receiver has taken a message, so that the member notices a slow client and sends it only the newest state.
  */
 export async function forwardStream(exchange: Exchange, members: MemberChoice): Promise<void> {
   const { call, stream: client } = exchange;
-  const [authorization, environment] = [client.header('authorization'), client.header(environmentHeader)];
+  const ofCaller = callerHeaders.map((name) => [name, client.header(name)]).filter(([, value]) => value !== undefined);
   const upstream = await members.open({
     ':method': 'POST',
     ':path': client.head.path,
     'content-type': 'application/grpc',
     te: 'trailers',
     [requestIdHeader]: call.arrival.requestId,
-    ...(authorization !== undefined && { authorization }),
-    ...(environment !== undefined && { [environmentHeader]: environment }),
+    ...Object.fromEntries(ofCaller),
   });
   const { address, stream } = upstream;
   const cancel = () => {

@@ -14,6 +14,7 @@ export interface Refusal {
   readonly caller: Caller;
   /** The environments of the instances that the caller may see but does not reach. `undefined` stands for no environment. */
   readonly environments: readonly (string | undefined)[];
+  /** The environments that have the service or keep its name. */
   readonly claims?: readonly string[] | undefined;
 }
 
@@ -22,22 +23,23 @@ export function boundaryText({ service, caller, environments, claims = [] }: Ref
   const own = environmentOfCaller(caller);
   const isInside = kindOfCaller(caller) === 'inside';
   const steps = [...(own ? stepsOf(own) : []), ...(isInside ? [] : ['production'])];
-  const claimant = steps.find((step) => claims.includes(step));
-  const others = [...new Set(environments.map((each) => each ?? 'production'))].filter((each) => each !== claimant);
+  const holder = steps.find((step) => claims.includes(step));
+  const others = [...new Set(environments.map((each) => each ?? 'production'))].filter((each) => each !== holder);
   if (others.length === 0) return undefined;
   const places = formatList(others.sort(), { most: maxNamedEnvironments });
   const who = own ? `a caller in ${own}` : 'a caller without an environment';
-  const cause = claimant
-    ? `${claimant} claims it, so ${who} gets only the instances in ${claimant}`
+  const canKeepName = holder === 'production' || isPreview(holder);
+  const cause = holder
+    ? `${holder} has it too${canKeepName ? ' or keeps its name' : ''}, so ${who} gets only the instances in ${holder}`
     : `${who} does not reach ${others.length === 1 ? 'that environment' : 'those environments'}`;
   const isUnlabelled = (each: string | undefined) => each === undefined;
   return [
     `The service '${service}' has instances in ${places}, but ${cause}.`,
     // The filter `environment` does not find an instance without an environment.
     !environments.every(isUnlabelled) && 'To call another environment, name it in the lookup.',
-    isInside && !claimant && others.includes('production') && sharingText,
+    isInside && !holder && others.includes('production') && sharingText,
     own && own !== 'production' && environments.some(isUnlabelled) && labellingText(own),
-    claimant && endingText(service, claimant),
+    holder && canKeepName && endingText(service, holder),
   ]
     .filter(Boolean)
     .join(' ');
@@ -49,11 +51,9 @@ function labellingText(environment: string): string {
   return `An instance without an environment belongs to production; if it is meant for ${environment}, register it there.`;
 }
 
-/** Only the claims of production and of previews outlast their instances. */
-function endingText(service: string, claimant: string): string | false {
-  if (claimant !== 'production' && !isPreview(claimant)) return false;
-  const command = `chora-manifest expect ${service} 0${claimant === 'production' ? '' : ` --environment ${claimant}`}`;
-  return `If the service has left ${claimant} for good, end the claim with "${command}".`;
+function endingText(service: string, holder: string): string {
+  const command = `chora-manifest expect ${service} 0${holder === 'production' ? '' : ` --environment ${holder}`}`;
+  return `If the service has left ${holder} for good, release the name with "${command}".`;
 }
 
 /** Applies `boundaryText` to the records of one service, of which the caller has reached none. */

@@ -187,7 +187,7 @@ test("deregister --all ends a preview's claims, also on a service without any in
     await commandIn(environment, `register ${name} --id own --version 1.0.0 --interface CLI=own --keep-alive -- false`);
   const waitFor = (name: string, timeout: string) => commandIn(environment, `wait ${name} --timeout ${timeout}`);
   const { code, err } = await waitFor('with-base', '0.1s');
-  expect([code, err.includes(`${environment} claims it`)], err).toEqual([6, true]);
+  expect([code, err.includes(`${environment} has it too or keeps its name`)], err).toEqual([6, true]);
   expect(await commandIn(environment, `deregister --all --environment ${environment}`)).toMatchObject({ code: 0 });
   await add('without-base', 'base', 'staging');
   for (const name of names) expect((await waitFor(name, '5s')).code, name).toBe(0);

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
 import type { Identity } from '../../../../src/server/api/access/identity.ts';
-import { throughAgent, visibilityOf } from '../../../../src/server/api/access/token-visibility.ts';
-import { callerOf, visibilityOfLookup } from '../../../../src/shared/model/visibility.ts';
+import {
+  throughAgent,
+  visibilityOf,
+  withEnvironmentOfCaller,
+} from '../../../../src/server/api/access/token-visibility.ts';
+import { callerOf, inventoryCallerOf, visibilityOfLookup } from '../../../../src/shared/model/visibility.ts';
 import { showsEnvironment } from '../../../../src/shared/replicated/queries/visible-filter.ts';
 
 const further = ['staging-qa', 'pr-1-on-staging', 'ann-on-staging-qa'] as const;
@@ -23,18 +27,20 @@ const grantsIn = (...all: string[]) => all.map((environment) => ({ services: ['*
 
 test.each([
   [{}, undefined, undefined, 'plain'],
-  [{ environments: ['production'] }, undefined, undefined, 'plain'],
+  [{ environments: ['production'] }, undefined, undefined, 'default:production'],
   [{ environments: ['staging', 'development'] }, undefined, undefined, 'plain'],
-  [{ environments: ['staging'] }, undefined, undefined, 'prefers:staging'],
+  [{ environments: ['staging'] }, undefined, undefined, 'staging'],
   [
     { grants: grantsIn('staging'), readLimit: { grants: grantsIn('staging', 'production') } },
     undefined,
     undefined,
-    'prefers:staging',
+    'staging',
   ],
-  [{ environments: ['staging'] }, undefined, 'production', 'default:production'],
-  [{ environments: ['staging'] }, undefined, 'all', 'all'],
-  [{ environments: ['staging'] }, 'dev', 'all', 'development'],
+  [{ environments: ['staging'] }, undefined, 'production', 'staging'],
+  [{ environments: ['staging'] }, undefined, 'all', 'staging'],
+  [{ environments: ['staging'] }, 'dev', 'all', 'staging'],
+  [{ environments: ['staging', 'development'] }, 'dev', 'all', 'development'],
+  [{ environments: ['pr-*-on-staging'] }, 'staging', undefined, 'staging'],
   [{}, 'prod', 'staging', 'default:production'],
   [{}, 'all', 'production', 'all'],
   [{ environments: ['staging-qa'] }, 'all', 'production', 'staging-qa'],
@@ -44,3 +50,21 @@ test.each([
     expect(callerOf(throughAgent(visibilityOf(token as unknown as Identity), header), ofMembers)).toBe(caller);
   },
 );
+
+const ofTokenFor = (...environments: string[]) => visibilityOf({ environments } as unknown as Identity);
+
+test("a caller's own setting comes before its token and its host, and an error names its header", () => {
+  expect(callerOf(withEnvironmentOfCaller(ofTokenFor('staging'), 'dev', 'production'))).toBe('development');
+  expect(() => withEnvironmentOfCaller(ofTokenFor('staging'), 'moon', undefined)).toThrow('X-Manifest-Own-Environment');
+});
+
+test('tokens for different environments have different ids, so that a view reads the state again with its next token', () => {
+  const ids = ['production', 'staging', 'development', 'staging-qa'].map((each) => ofTokenFor(each).id);
+  expect(new Set(ids).size).toBe(ids.length);
+  expect(ofTokenFor('staging').id).toBe(ids[1]);
+});
+
+test("the members' default environment hides from no token's inventory what that token reaches", () => {
+  expect(inventoryCallerOf(ofTokenFor('production'), 'production')).toBe('default:production');
+  expect(inventoryCallerOf(ofTokenFor('staging'), 'production')).toBe('all');
+});

@@ -72,7 +72,9 @@ test('staging is not listed while production drains or is down, until its claim 
   await expectInEachRoute('billing', ['live']);
   await apis.registry.deregister({ name: 'billing', id: 'live', reason: 'exit code 1' });
   await expectInEachRoute('billing', []);
-  expect((await get(apis.url, '/manifest%2Fbilling/versions')).body.error).toContain('production claims it');
+  expect((await get(apis.url, '/manifest%2Fbilling/versions')).body.error).toContain(
+    'production has it too or keeps its name',
+  );
   await apis.registry.expect({ name: 'billing', count: 0 });
   await expectInEachRoute('billing', ['stage']);
 });

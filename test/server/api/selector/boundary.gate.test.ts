@@ -219,7 +219,9 @@ test('a filter does not fall through to another environment', async () => {
   for (const url of [apis.url, apis.gateway])
     expect(await get(url, 'services/cart?tag=blue')).toMatchObject({
       status: 404,
-      body: { message: expect.stringContaining('has instances in staging, but production claims it') },
+      body: {
+        message: expect.stringContaining('has instances in staging, but production has it too or keeps its name'),
+      },
     });
   expect(await numbersAt(apis.url, 'health/service/cart?tag=blue')).toEqual([]);
 });

@@ -17,11 +17,15 @@ test.each<[Omit<Refusal, 'service'>, string | undefined]>([
   ],
   [
     { caller: 'plain', environments: ['staging'], claims: ['production', 'staging'] },
-    `The service 'db' has instances in staging, but production claims it, so a caller without an environment gets only the instances in production. ${naming} If the service has left production for good, end the claim with "chora-manifest expect db 0".`,
+    `The service 'db' has instances in staging, but production has it too or keeps its name, so a caller without an environment gets only the instances in production. ${naming} If the service has left production for good, release the name with "chora-manifest expect db 0".`,
   ],
   [
     { caller: 'pr-1-on-staging', environments: ['staging'], claims: ['staging', 'pr-1-on-staging'] },
-    `The service 'db' has instances in staging, but pr-1-on-staging claims it, so a caller in pr-1-on-staging gets only the instances in pr-1-on-staging. ${naming} If the service has left pr-1-on-staging for good, end the claim with "chora-manifest expect db 0 --environment pr-1-on-staging".`,
+    `The service 'db' has instances in staging, but pr-1-on-staging has it too or keeps its name, so a caller in pr-1-on-staging gets only the instances in pr-1-on-staging. ${naming} If the service has left pr-1-on-staging for good, release the name with "chora-manifest expect db 0 --environment pr-1-on-staging".`,
+  ],
+  [
+    { caller: 'staging', environments: ['development'], claims: ['staging', 'development'] },
+    `The service 'db' has instances in development, but staging has it too, so a caller in staging gets only the instances in staging. ${naming}`,
   ],
 ])('explains %j', (refusal, text) => {
   expect(boundaryText({ service: 'db', ...refusal })).toBe(text);
