@@ -21,6 +21,20 @@ test('no report decides from the status of an instance whether it is up', () => 
   expect(reports.filter((file) => /\.status [!=]== 'up'|=> status [!=]== 'up'/.test(read(`src/${file}`)))).toEqual([]);
 });
 
+describe('the lifecycle of an instance', () => {
+  const file = 'state/registry/instance-lifecycle.ts';
+
+  test('imports no feature, and no rule of an older level', () => {
+    const own = imports.filter(({ from }) => from === file);
+    expect(own.map(({ to }) => to)).toContain('state/registry/catalog/catalog.ts');
+    expect(own.filter(({ to }) => /\/(drains|sources|locks|legacy)\//.test(to)).map(shown)).toEqual([]);
+  });
+
+  test('names no feature', () => {
+    expect(read(`src/${file}`).match(/preview|environment|drain|consul/gi)).toBeNull();
+  });
+});
+
 describe('the folders of src', () => {
   test('are those of the tables in the READMEs', () => {
     const topFolders = new Set(modules.map((file) => file.split('/')[0]));

@@ -4,9 +4,9 @@
  * an edited entry from that of another file, so a replacement that ends a lookup gets a warning.
  */
 
-import { takesForeignId } from '../../shared/model/taken-ids.ts';
 import { environmentOfWord, isFurther, isPreview, longName } from '../../shared/replicated/environment-names.ts';
 import type { InstanceRecord, Registration } from '../../shared/replicated/records.ts';
+import { takesForeignId } from '../../shared/replicated/taken-ids.ts';
 import {
   addressesOf,
   environmentPartsOf,

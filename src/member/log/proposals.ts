@@ -8,6 +8,7 @@ import type {
 } from '../../consensus/transport/transport.ts';
 import { memoryBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
+import { environmentRefusalError } from '../../shared/model/environment-errors.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 import type { Command, Stamp } from '../../shared/replicated/machine.ts';
@@ -22,6 +23,7 @@ import {
   requestIdOf,
   stamping,
 } from '../../state/registry/commands.ts';
+import { refusalOfTakenId } from '../../state/registry/environment-boundary.ts';
 import { defaultRegistryLimits } from '../../state/registry/memories.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -29,7 +31,6 @@ import { isRaised } from '../context/running-level.ts';
 import { overloaded } from './call-errors.ts';
 import type { ClusterNotes } from './cluster-notes.ts';
 import { ruleOf } from './command-rules.ts';
-import { IdGuard } from './id-guard.ts';
 import { type Amount, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
 /** A larger command has so many heartbeats that the cost of its round of consensus does not matter. */
@@ -91,7 +92,6 @@ interface Accepted {
 export class Proposals {
   readonly #context: MemberContext;
   readonly #parts: ProposalsParts;
-  readonly #ids: IdGuard;
   /**
    * The limit for the estimated memory of `#kept`. Further commands are decoded a second time when they are applied.
    */
@@ -125,7 +125,6 @@ export class Proposals {
   constructor(context: MemberContext, parts: ProposalsParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#ids = new IdGuard(context);
     this.#maxKeptBytes = memoryBudget(context.settings.heapLimitBytes).decoded;
   }
 
@@ -213,7 +212,7 @@ export class Proposals {
         const { share, freesLock } = ruleOf(command);
         // Each command has its own share: a heartbeat must not be refused because of the registrations around it.
         const missed = this.#lastIndex + block.length - appliedIndex;
-        const mustWait = this.#mustWait(command, size, missed) || !this.#ids.admits(requestId, command);
+        const mustWait = this.#mustWait(command, size, missed) || !this.#admitsId(requestId, command);
         const refusal = mustWait ? 'later' : this.#context.raft.refusalOf(blockBytes + data.length, share);
         if (refusal !== null) {
           (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
@@ -260,6 +259,22 @@ export class Proposals {
     return this.#inheritedIndex > 0 && size.bytes > 0;
   }
 
+  /**
+   * Without the capability `guardedIds`, the state machine would let a registration take the id of another environment. So the
+   * leader asks its applied state instead, which misses only a registration that is still in the log.
+   * @returns `false` if the command must wait, because that state does not include the commands of earlier leaders yet
+   * @throws RegistryError if the id belongs to another environment
+   */
+  #admitsId(requestId: string, command: ClientCommand): boolean {
+    const { state } = this.#context;
+    if (command.type !== 'register' || state.position.has.guardedIds) return true;
+    const taken = refusalOfTakenId(command, state.catalog);
+    // A retry gets the remembered result, and changes nothing.
+    if (!taken || state.remembers(requestId)) return true;
+    if (this.#inheritedIndex > 0) return false;
+    throw environmentRefusalError(taken, command.registration.metadata.environment);
+  }
+
   /** Reserves room for a command, so that the checks of the next commands count it. */
   #reserve(requestId: string, command: ClientCommand, size: Amount): InLog {
     this.#parts.quotas.proposed(command, size);
@@ -269,7 +284,6 @@ export class Proposals {
       : null;
     const inLog = { index: Number.POSITIVE_INFINITY, size, replaces };
     this.#enter(requestId, inLog);
-    this.#ids.proposed(requestId, command, () => inLog.index);
     return inLog;
   }
 
@@ -341,7 +355,6 @@ export class Proposals {
       if (kind === 'command') this.#enter(requestIdOf(data), { index, size: nothing, replaces: null });
     }
     this.#inheritedIndex = unapplied.findLast(({ kind }) => kind === 'command')?.index ?? 0;
-    this.#ids.beginTerm(this.#inheritedIndex);
     this.#lastIndex = unapplied.at(-1)?.index ?? 0;
   }
 }

@@ -3,6 +3,7 @@ import { asOutput } from '../../shared/model/checks/probe-results.ts';
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from '../../shared/model/drains/node-drains.ts';
 import { tooFewInstances } from '../../shared/model/drains/refusal.ts';
 import { outsideEnvironments } from '../../shared/model/environment-errors.ts';
+import type { MaintenanceResult } from '../../shared/model/results.ts';
 import type { ServedOptions } from '../../shared/model/service.ts';
 import { crossingOf } from '../../shared/replicated/access/environments.ts';
 import { maxServicesOfNode, parseNodeMaintenance } from '../../shared/replicated/drains/node-request.ts';
@@ -19,14 +20,16 @@ import { asLogged } from '../../state/registry/drains/drain-codecs.ts';
 import { instancesOfNode } from '../../state/registry/drains/drains.ts';
 import { yieldsToNode } from '../../state/registry/yielding-previews.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import type { WriteOptions } from '../context/members-service.ts';
 import { outcomeUnknown, unavailable } from '../log/call-errors.ts';
 import { findImpliedMinimum } from './implied-minimums.ts';
+import { explainRefusal } from './writes/refusals.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';
 
 type NodeServices = SetNodeMaintenanceCommand['services'];
 
-/** Prepares the drains that the state machine guards, and sends the drains of nodes. */
+/** Sends the drains of instances and of nodes, with all that the state machine needs to guard them. */
 export class GuardedDrains {
   readonly #context: MemberContext;
   readonly #writes: Writes;
@@ -41,8 +44,20 @@ export class GuardedDrains {
     this.#writes = writes;
   }
 
+  async ofInstance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
+    // The request id covers neither the note nor the guard. All members must derive the same id (`request-ids.ts`).
+    const { note: _note, min_up: _minUp, force: _force, ...write } = asLogged(command);
+    const attempt = this.#attemptOf(command, options);
+    const result = await this.#decided(attempt, options, () =>
+      this.#writes.sendForInstance(attempt, ['maintenance'], options, write),
+    );
+    if (result.type === 'refused') throw explainRefusal(result, command, options);
+    const { draining, weight, revision } = result;
+    return { name: command.name, id: command.id, draining, weight, revision };
+  }
+
   /** Returns the command as it enters the log. Only a drain or a restart is guarded, and has attempts. */
-  attemptOf(command: SetMaintenanceCommand, options: ServedOptions): SetMaintenanceCommand {
+  #attemptOf(command: SetMaintenanceCommand, options: ServedOptions): SetMaintenanceCommand {
     const { min_up: requested, force, restart, run, ...unguarded } = command;
     if (!command.draining && !restart) return unguarded;
     const min_up = requested ?? findImpliedMinimum(command, this.#context.state.catalog, command.name, [command.id]);
@@ -64,7 +79,7 @@ export class GuardedDrains {
   }
 
   /** Sends an attempt, and returns a refusal only if it also holds for all earlier attempts with the same idempotency key. */
-  async decided<Result extends CommandResult>(
+  async #decided<Result extends CommandResult>(
     { arrivedAtIndex }: DrainAttempt,
     options: ServedOptions,
     send: () => Promise<Result>,
@@ -77,11 +92,7 @@ export class GuardedDrains {
     return result;
   }
 
-  async ofNode(
-    input: unknown,
-    options: NodeMaintenanceOptions,
-    actor: string | undefined,
-  ): Promise<NodeMaintenanceResult> {
+  async ofNode(input: unknown, options: NodeMaintenanceOptions): Promise<NodeMaintenanceResult> {
     const { reason, run, ...update } = parseNodeMaintenance(input);
     const { node, draining } = update;
     const ofAgent = { holder: 'maintenance', ...(draining && { reason: asOutput(reason ?? 'maintenance') }) } as const;
@@ -103,7 +114,7 @@ export class GuardedDrains {
           ...arrival,
           ...(run && { run }),
           services: this.#withImpliedMinimums({ ...update, run }, this.#servicesOf(node, options)),
-          actor,
+          actor: this.#writes.actorOf(options),
         },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },

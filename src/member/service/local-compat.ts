@@ -27,18 +27,21 @@ import { sealed } from '../../shared/replicated/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import type { ConfirmedResults } from './confirmed-results.ts';
+import type { GuardedDrains } from './guarded-drains.ts';
 import { ListedNames } from './listed-names.ts';
 import { nodeListView } from './listings/node-list.ts';
 import type { Listings } from './listings.ts';
 import { nameWarnings } from './name-warnings.ts';
-import { explainRefusal, type InstanceCommands } from './writes/instance-commands.ts';
+import { explainRefusal } from './writes/refusals.ts';
 import type { Registrations } from './writes/registrations.ts';
+import type { Writes } from './writes/writes.ts';
 import type { XdsSubscribers } from './xds-subscribers.ts';
 
 interface CompatParts {
   readonly listings: Listings;
   readonly subscribers: XdsSubscribers;
-  readonly commands: InstanceCommands;
+  readonly writes: Writes;
+  readonly drains: GuardedDrains;
   readonly registrations: Registrations;
   readonly confirmedResults: ConfirmedResults;
 }
@@ -136,7 +139,8 @@ export class LocalCompat implements CompatService {
 
   async setCheck(update: CheckUpdate, options: WriteOptions): Promise<void> {
     const command = { type: 'set-check', ...update, output: asOutput(update.output) } as const;
-    const result = await this.#parts.commands.submit(command, ['check-set'], { ...options, idempotencyKey: undefined });
+    const withoutKey = { ...options, idempotencyKey: undefined };
+    const result = await this.#parts.writes.sendForInstance(command, ['check-set'], withoutKey);
     if (result.type === 'refused') throw explainRefusal(result, update, options);
   }
 
@@ -146,6 +150,6 @@ export class LocalCompat implements CompatService {
     const isApart = reason ?? instance?.registration.compat?.consul.hosted ?? instance?.maintenance?.run;
     const why = isApart ? ({ holder: 'maintenance', ...(reason && { reason: asOutput(reason) }) } as const) : {};
     const command = { type: 'set-maintenance', name, id, draining: reason !== null, ...why, force } as const;
-    await this.#parts.commands.setMaintenance(command, options);
+    await this.#parts.drains.ofInstance(command, options);
   }
 }

@@ -6,6 +6,7 @@ import { isPreview } from '../replicated/environment-names.ts';
 import { type EnvironmentRefusal, maxFurtherEnvironments } from '../replicated/environment-refusals.ts';
 import { RegistryError } from '../replicated/errors.ts';
 import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
+import { type IdHolder, takenIdOf } from '../replicated/taken-ids.ts';
 
 /** @param field where the caller's API sets the environment */
 export function outsideEnvironments(
@@ -41,10 +42,20 @@ export function environmentRefusalError(refusal: EnvironmentRefusal, wanted: str
     const message = `The id '${id}' of service '${name}' is reserved for an instance outside the previews, for example during its restart. Give the preview's instance another id.`;
     return new RegistryError('validation_error', message, { field: 'id' });
   }
+  if (refusal.cause === 'taken-id') {
+    // Members of release 0.9.0 recognise this error of a leader by its last sentence.
+    const message = `Instance '${id}' of service '${name}' is listed in ${refusal.listed ?? 'production (it has no environment)'}. A registration in ${wanted} can replace it only from the same address, which must not be a wildcard. Give your instance another id, or deregister the listed one first.`;
+    return new RegistryError('validation_error', message, { field: 'id' });
+  }
   const place = refusal.listed === null ? 'without an environment' : `in ${refusal.listed}`;
   // A program can be in a preview without having named it, because of MANIFEST_ENVIRONMENT.
   const target = isPreview(wanted) ? `the preview ${wanted}` : 'your environment';
   const alternative = isPreview(wanted) ? '' : ', or deregister the listed one first';
   const message = `Instance '${id}' of service '${name}' is listed ${place}, and cannot move to ${target}, because one of the two is a further environment. Give your instance another id${alternative}.`;
   return new RegistryError('validation_error', message, { field: 'id' });
+}
+
+/** Returns the error that the registry gives a registration for which `takesForeignId` holds. */
+export function takenIdError(wanted: IdHolder & InstanceKey, listed: IdHolder): RegistryError {
+  return environmentRefusalError(takenIdOf(wanted, listed), wanted.metadata.environment);
 }

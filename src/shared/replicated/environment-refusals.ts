@@ -13,6 +13,8 @@ export type EnvironmentRefusal = InstanceKey &
     | { readonly cause: 'reserved-id' }
     /** `listed` is the environment of the listed instance with this id, or `null` if that instance has none. */
     | { readonly cause: 'other-environment'; readonly listed: string | null }
+    /** The id could move between the two environments, but the listed instance runs elsewhere (`taken-ids.ts`). */
+    | { readonly cause: 'taken-id'; readonly listed: string | null }
   );
 
 /** Whether a registration takes its id from a preview's instance. A preview must not lock other environments out. */

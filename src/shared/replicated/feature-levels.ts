@@ -138,6 +138,8 @@ export const levelFor = {
 
   /** A source can report that its origin only presumes an instance, which then is presumed here too. */
   reportedPresumptions: 17,
+  /** The state machine refuses a registration the id of another environment's instance, and lets production take its id back. */
+  guardedIds: 17,
 };
 
 /** Says for each capability whether a cluster has it. */

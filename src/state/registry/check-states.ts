@@ -24,6 +24,11 @@ export function positionOfTtl({ checks = [] }: RegistrationHeader): number {
   return checks.findIndex(({ type }) => type === 'ttl');
 }
 
+/** Whether a registration that changes nothing makes the `ttl` check pass. For Consul's clients, it does not. */
+export function countsAsHeartbeat({ compat }: Registration): boolean {
+  return !compat;
+}
+
 /** Returns the state of a check after a new result. If nothing changes, it returns `before` itself. */
 export function withResult(
   before: CheckState | undefined,

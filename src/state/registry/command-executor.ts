@@ -27,17 +27,23 @@ import type { Catalog } from './catalog/catalog.ts';
 import { EventPacker } from './catalog/packed-events.ts';
 import { instanceOf } from './catalog/packed-registration.ts';
 import type { Change } from './catalog/status-runs.ts';
+import { CheckCommands } from './check-commands.ts';
 import { Drains } from './drains/drains.ts';
-import { refusalAtBoundary } from './environment-boundary.ts';
+import { InstanceDrains } from './drains/instance-drains.ts';
+import { refusalAtBoundary, refusalOfTakenId } from './environment-boundary.ts';
 import { findingFormerPrimaries } from './former-primaries.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
+import { InstanceChanges } from './instance-changes.ts';
+import { InstanceFeatures } from './instance-features.ts';
+import { InstanceLifecycle } from './instance-lifecycle.ts';
 import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
 import { isIgnoredAt } from './legacy/ignored-commands.ts';
+import { spare } from './legacy/spared-instances.ts';
+import { movingStoredToProduction } from './legacy/stored-production.ts';
 import { checkLevel } from './levels.ts';
-import { LocalInstances } from './local-instances.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks, restorePauseMs } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
@@ -105,7 +111,10 @@ export class CommandExecutor<Reader = unknown> {
   /** Why the command that is being applied changes instances. The events of the command record this too. */
   #reason: string | undefined;
   readonly #catalog: Catalog;
-  readonly #instances: LocalInstances;
+  readonly #tombstones: Tombstones;
+  readonly #instances: InstanceChanges;
+  readonly #lifecycle: InstanceLifecycle;
+  readonly #checks: CheckCommands;
   readonly #drains: Drains;
   readonly #packer = new EventPacker();
   readonly #nodes: NodeBoundary;
@@ -118,14 +127,19 @@ export class CommandExecutor<Reader = unknown> {
     supportedLevel: number,
   ) {
     this.#catalog = catalog;
+    this.#tombstones = tombstones;
     this.projection = createProjection({ catalog, copies: this.copies, guard: this.guard, position: this });
     this.locks = new Locks(this, this.keys, catalog);
     this.nodeInvitations = new NodeInvitationTable(this.tokens, catalog, this.locks.sessions);
     this.routine = new RoutineChanges(this, catalog, () => ({ actor: this.#actor, reason: this.#reason }));
-    this.#instances = new LocalInstances(this, catalog, tombstones, this.#announce.bind(this));
-    this.#drains = new Drains(this, catalog, this.#instances.drains, (command, reason, via) => {
+    this.#instances = new InstanceChanges(this, catalog, this.#announce.bind(this));
+    const drains = new InstanceDrains(this, catalog, tombstones, this.#instances.replace.bind(this.#instances));
+    const features = new InstanceFeatures(this, catalog, tombstones, drains);
+    this.#lifecycle = new InstanceLifecycle(this, catalog, tombstones, this.#instances, features);
+    this.#checks = new CheckCommands(catalog, this.#instances, this.#lifecycle);
+    this.#drains = new Drains(this, catalog, drains, (command, reason, via) => {
       this.#reason = reason;
-      return this.#instances.drains.set(command, via);
+      return drains.set(command, via);
     });
     this.#supportedLevel = supportedLevel;
     const { copies, keys, locks } = this;
@@ -150,7 +164,6 @@ export class CommandExecutor<Reader = unknown> {
         this.#record('updated', instance, previous, isRequested ? this.#actor : undefined, reason);
       },
     });
-    const { drains } = this.#instances;
     const { elections } = this;
     this.#nodes = new NodeBoundary({ position: this, catalog, copies, tombstones, drains, keys, locks, elections });
   }
@@ -180,9 +193,9 @@ export class CommandExecutor<Reader = unknown> {
     if (isIgnoredAt(this.featureLevel, command)) return { type: 'done' };
     switch (command.type) {
       case 'register':
-        return this.#instances.register(command);
+        return this.#lifecycle.register(command);
       case 'heartbeats':
-        return yield* this.#instances.heartbeats(command);
+        return yield* this.#lifecycle.heartbeats(command, this.locks);
       case 'deregister':
         return this.#deregister(command);
       case 'set-maintenance':
@@ -196,9 +209,9 @@ export class CommandExecutor<Reader = unknown> {
       case 'resign':
         return this.elections.resign(command);
       case 'set-check':
-        return this.#instances.setCheck(command);
+        return this.#checks.set(command);
       case 'report-checks':
-        return yield* this.#instances.reportChecks(command);
+        return yield* this.#checks.reporting(command, this.leaseMs);
       case 'expire':
         return yield* this.#expire(command);
       case 'open-term':
@@ -239,12 +252,17 @@ export class CommandExecutor<Reader = unknown> {
     }
   }
 
-  /** Refuses a command that reaches beyond the node or the environments of its caller, or takes what has another owner. */
+  /**
+   * The first point of the lifecycle begins here, with the rules that come before any operation. They refuse a command that
+   * takes what has another owner, or that reaches beyond the node or the environments of its caller.
+   */
   #findRefusal(command: Command): CommandRefusal | null {
+    const { has } = this;
+    const taken = command.type === 'register' && has.guardedIds && refusalOfTakenId(command, this.#catalog);
+    if (taken) return { type: 'refused', code: 'environment_refused', details: taken };
     const limit = nodeLimitOf(command);
     const crossing = limit && this.#nodes.crossingOf(command, limit);
     if (crossing) return { type: 'refused', code: 'other_node', details: crossing };
-    const { has } = this;
     const refusal = refusalAtBoundary(command, this.#catalog, this.copies, has) ?? this.sources.refusalOf(command);
     if (refusal) return refusal;
     return command.type === 'register' && has.exclusiveNodeNames ? refusalOfTakenName(command, this.#catalog) : null;
@@ -252,9 +270,13 @@ export class CommandExecutor<Reader = unknown> {
 
   /** Removes the local instance of a preview whose id goes to another environment. It leaves nothing under that id. */
   removePreview(instance: Instance): void {
+    const { name, id, source } = instance.registration;
     this.#reason = lostIdReason;
-    if (instance.registration.source) this.sources.displace(instance, lostIdReason);
-    else this.#instances.removeWithoutRemains(instance);
+    if (source) this.sources.displace(instance, lostIdReason);
+    else {
+      this.#lifecycle.remove(instance, 'deregistered');
+      this.#tombstones.clear(name, id);
+    }
     this.#reason = undefined;
   }
 
@@ -262,9 +284,9 @@ export class CommandExecutor<Reader = unknown> {
   #deregister(command: Extract<Command, { type: 'deregister' }>): CommandResult {
     if (this.has.reasons) this.#reason = command.reason;
     const limit = nodeLimitOf(command);
-    if (command.reason !== leftOnPurpose || !limit?.isOfToken) return this.#instances.deregister(command);
+    if (command.reason !== leftOnPurpose || !limit?.isOfToken) return this.#lifecycle.deregister(command);
     const listed = this.#catalog.registrationOf(command.name, command.id);
-    const result = this.#instances.deregister(command);
+    const result = this.#lifecycle.deregister(command);
     if (listed && ownerOf(listed) === 'node' && !this.#catalog.registrationOf(command.name, command.id)) {
       this.nodeInvitations.endTokensOf(limit.node, command.actor, this.wallMs);
     }
@@ -343,7 +365,7 @@ export class CommandExecutor<Reader = unknown> {
       losesLock ||= lease?.kind === 'session' && this.locks.sessions.holdsLock(lease.session.id);
       if (lease) yield* this.locks.expiring(item);
       else if (item.to === 'presumed') this.#spare(item);
-      else this.#instances.expireOne(item);
+      else this.#lifecycle.expire(item);
       // The loop yields after each item, because removing an instance with a thousand tags takes milliseconds.
       yield;
     }
@@ -366,7 +388,7 @@ export class CommandExecutor<Reader = unknown> {
   #spare(item: ExpiryItem): void {
     if (!this.has.massSilence) return;
     this.#reason = writeReason({ kind: 'mass-silence' });
-    const spared = this.#instances.spare(item);
+    const spared = spare(item, this, this.#catalog, this.#instances);
     this.#reason = undefined;
     if (spared?.leaderToken !== undefined) this.elections.deposeSilent(spared);
   }
@@ -377,7 +399,8 @@ export class CommandExecutor<Reader = unknown> {
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
     if (this.has.lastChanges) this.changes ??= new LastChanges({ since: this.revision });
     if (this.has.mergedElections && !had.mergedElections) yield* this.elections.merging();
-    if (this.has.storedProduction && !had.storedProduction) yield* this.#instances.movingStoredToProduction();
+    if (this.has.storedProduction && !had.storedProduction)
+      yield* movingStoredToProduction(this.#catalog, this.#instances);
     return { type: 'done' };
   }
 
@@ -404,7 +427,7 @@ export class CommandExecutor<Reader = unknown> {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
       yield* this.locks.restarting();
-      yield* this.#instances.restarting(presumes ? yield* this.#findingFormerPrimaries(true) : null);
+      yield* this.#lifecycle.restarting(presumes ? yield* this.#findingFormerPrimaries(true) : null);
     }
     this.term = Math.max(this.term, term);
     return { type: 'done' };

@@ -1,6 +1,8 @@
 import { crossingOf } from '../../shared/replicated/access/environments.ts';
+import type { EnvironmentRefusal } from '../../shared/replicated/environment-refusals.ts';
 import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
-import type { Command, CommandRefusal } from '../../shared/replicated/machine.ts';
+import type { Command, CommandRefusal, RegisterCommand } from '../../shared/replicated/machine.ts';
+import { needsFreeId, takenIdOf, takesForeignId } from '../../shared/replicated/taken-ids.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
 import { yieldsToCommand } from './yielding-previews.ts';
@@ -28,4 +30,19 @@ export function refusalAtBoundary(
   const before = yieldsToCommand(listed, command, has) ? undefined : listed;
   const crossing = crossingOf(command.within, before, after);
   return crossing && { type: 'refused', code: 'forbidden', details: crossing };
+}
+
+/** Refuses a registration that would replace the instance of another environment (`taken-ids.ts`). */
+export function refusalOfTakenId(
+  { registration, updatesRevision, leaseId, within }: RegisterCommand,
+  catalog: ReadonlyCatalog,
+): EnvironmentRefusal | null {
+  // An update names the listed instance, and may move it to another environment.
+  if (updatesRevision !== undefined || !needsFreeId(registration)) return null;
+  const listed = catalog.find(registration.name, registration.id);
+  if (!listed || !takesForeignId(registration, listed.registration)) return null;
+  // Two other refusals say more. `lease_mismatch` tells a displaced process to wait for the id, and `forbidden` names the token.
+  if (leaseId !== undefined && leaseId < listed.leaseId) return null;
+  if (within && crossingOf(within, listed.registration, registration)) return null;
+  return takenIdOf(registration, listed.registration);
 }

@@ -13,7 +13,7 @@ import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
 import { isNodeInstance } from '../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
-import { sliceInstances } from './local-instances.ts';
+import { sliceInstances } from './instance-changes.ts';
 import { type LostLocks, sessionNodesOf } from './locks/lost-locks.ts';
 
 /**

@@ -15,7 +15,7 @@ interface RoutineHost {
 
 /**
  * The second path through the state machine, for the cold start and the heartbeats of routine instances (`routine.ts`).
- * It must have the same effect as `LocalInstances`, and `test/state/registry/routine-changes.test.ts` compares the two. Rosters,
+ * It must have the same effect as `InstanceLifecycle`, and `test/state/registry/routine-changes.test.ts` compares the two. Rosters,
  * elections and sessions are not told, because such a change never concerns them.
  */
 export class RoutineChanges {

@@ -67,7 +67,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 28,
     title: 'An expiry counts although a heartbeat stood before it in the log',
-    file: 'src/state/registry/local-instances.ts',
+    file: 'src/state/registry/instance-lifecycle.ts',
     search: 'if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;',
     replacement: 'if (!instance) return;',
     caughtBy: [
@@ -125,9 +125,9 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 35,
     title: 'Nobody remembers that an instance is gone',
-    file: 'src/state/registry/local-instances.ts',
-    search: 'this.#tombstones.add(adaptTombstone(',
-    replacement: 'void (adaptTombstone(',
+    file: 'src/state/registry/instance-lifecycle.ts',
+    search: 'this.#tombstones.add(this.#features.leaveIn(',
+    replacement: 'void (this.#features.leaveIn(',
     caughtBy: [
       { test: 'test/state/registry/registry-state.test.ts', named: 'late heartbeat:' },
       { simulatorSeeds: 30 },
@@ -310,7 +310,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'All heartbeats of an entry hear the lease times of the first',
-    file: 'src/state/registry/local-instances.ts',
+    file: 'src/state/registry/instance-lifecycle.ts',
     search: 'if (lease?.ttl !== ttl || lease.status !== status) lease = {',
     replacement: 'lease ??= {',
     caughtBy: [{ test: 'test/state/registry/registry-state.test.ts', named: 'answer each lease with its own times' }],
@@ -318,9 +318,9 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An old process registers again and takes the instance from a newer one',
-    file: 'src/state/registry/local-instances.ts',
-    search: 'leaseId !== undefined && leaseId < earlier.leaseId)',
-    replacement: 'leaseId !== undefined && leaseId < 0)',
+    file: 'src/state/registry/instance-lifecycle.ts',
+    search: 'leaseId !== undefined && leaseId < listed.leaseId;',
+    replacement: 'leaseId !== undefined && leaseId < 0;',
     caughtBy: [{ test: 'test/state/registry/registry-state.test.ts', named: 'does not take the instance back' }],
   },
   {

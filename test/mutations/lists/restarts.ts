@@ -33,8 +33,8 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A plain drain outlasts the reload of the workers that it has named',
-    file: 'src/state/registry/local-instances.ts',
-    search: 'this.drains.afterRemoval(instance, cause, reason);',
+    file: 'src/state/registry/instance-features.ts',
+    search: 'this.#drains.afterRemoval(instance, cause, reason);',
     replacement: '',
     caughtBy: [{ test: 'test/state/registry/drains/servers.gate.test.ts' }],
   },

@@ -2,10 +2,11 @@ import { outsideNode } from '../../../shared/model/access/node-errors.ts';
 import { environmentRefusalError } from '../../../shared/model/environment-errors.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import type { NodeLimited } from '../../../shared/replicated/access/node-limits.ts';
-import type { CommandResult } from '../../../shared/replicated/machine.ts';
-import type { ClientCommand } from '../../../state/registry/commands.ts';
+import type { CommandResult, InstanceCommand } from '../../../shared/replicated/machine.ts';
+import { type ClientCommand, maxActorCharacters } from '../../../state/registry/commands.ts';
 import { carriesAgentNode, limitInLog } from '../../../state/registry/node-boundary.ts';
 import type { MemberContext } from '../../context/member-context.ts';
+import type { WriteOptions } from '../../context/members-service.ts';
 import { allowsCommand } from '../../context/running-level.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
 import { ruleOf } from '../../log/command-rules.ts';
@@ -14,7 +15,7 @@ import type { ReplicatedLog } from '../../log/replicated-log.ts';
 import type { FoundingState } from '../../log/stored-state.ts';
 import type { LevelKeeper } from '../../membership/level-keeper.ts';
 import { Readiness } from '../readiness.ts';
-import { requestIdOnNode } from './request-ids.ts';
+import { instanceRequestId, requestIdOnNode } from './request-ids.ts';
 import { ReturningMember } from './returning-member.ts';
 
 export interface WriteParts {
@@ -25,7 +26,7 @@ export interface WriteParts {
   readonly quotas: Pick<Quotas, 'limit' | 'leaseBytes'>;
 }
 
-/** `Writes` turns a refusal because of the caller's node or of a further environment into an error, so its users never get those. */
+/** `Writes` turns a refusal because of the caller's node or of an environment into an error, so its users never get those. */
 export type ResultOf<Type extends CommandResult['type']> = Exclude<
   Extract<CommandResult, { readonly type: Type }>,
   { readonly code: 'other_node' | 'environment_refused' }
@@ -43,6 +44,27 @@ export class Writes {
     this.#parts = parts;
     this.readiness = new Readiness(context, parts.founding, parts.log);
     this.#returning = new ReturningMember(context, parts.log, this.readiness);
+  }
+
+  /**
+   * Sends a command that changes one instance, with the name and the environments of its caller.
+   * @param types the types of result that the command has unless it is refused
+   * @param write what the client asked for; a second request with the same `write` and idempotency key changes nothing
+   */
+  sendForInstance<Type extends CommandResult['type']>(
+    command: InstanceCommand,
+    types: readonly Type[],
+    options: WriteOptions,
+    write: unknown = command,
+  ): Promise<ResultOf<Type | 'refused'>> {
+    const actor = this.actorOf(options);
+    const signed = options.environments ? { ...command, actor, within: options.environments } : { ...command, actor };
+    return this.send(signed, [...types, 'refused'], options, instanceRequestId(write, options));
+  }
+
+  /** Returns the name under which the history records the caller. */
+  actorOf({ isMember, actor, client }: WriteOptions): string | undefined {
+    return (isMember ? `member ${this.#context.settings.nodeId}` : (actor ?? client))?.slice(0, maxActorCharacters);
   }
 
   /**

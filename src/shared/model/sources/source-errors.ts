@@ -107,6 +107,7 @@ export function refusedItemError(
       return outsideEnvironments(item, item.crossing, environments);
     case 'other-environment':
     case 'reserved-id':
+    case 'taken-id':
     case 'too-many-environments':
       return environmentRefusalError(item, wanted);
     default:

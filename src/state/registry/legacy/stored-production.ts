@@ -4,11 +4,25 @@
  * move in the entry that raises the feature level.
  */
 
+import type { Sliced } from '../../../shared/base/slices.ts';
 import { environmentIn } from '../../../shared/replicated/consul/meta.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import { sealed } from '../../../shared/replicated/validation/validation.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
 import type { Row } from '../catalog/rows.ts';
+import { type InstanceChanges, sliceInstances } from '../instance-changes.ts';
+
+/** Call this when the cluster gains the capability `storedProduction`. The instances keep their leases. */
+export function* movingStoredToProduction(catalog: Catalog, changes: InstanceChanges): Sliced<void> {
+  let count = 0;
+  for (const row of catalog.byService()) {
+    if (++count % sliceInstances === 0) yield;
+    const registration = movedToProduction(row);
+    if (registration) changes.update(instanceOf(row), registration);
+  }
+}
 
 /** The instances of a source have no keys of Consul. They stay as they are, because only their source may change them. */
 function awaitsProduction({ registration }: Row): boolean {
@@ -17,7 +31,7 @@ function awaitsProduction({ registration }: Row): boolean {
 }
 
 /** Returns the registration with which a listed instance moves to production, or `undefined` if the instance stays. */
-export function movedToProduction(row: Row): Registration | undefined {
+function movedToProduction(row: Row): Registration | undefined {
   if (!awaitsProduction(row)) return undefined;
   const registration = row.registration.parse();
   try {

@@ -8,7 +8,7 @@ import {
 import { EventHistory } from '../../../../src/projections/history/event-history.ts';
 import { eventHeaderOf } from '../../../../src/state/registry/catalog/packed-events.ts';
 import { RowReader } from '../../../../src/state/registry/catalog/rows.ts';
-import { sliceInstances } from '../../../../src/state/registry/local-instances.ts';
+import { sliceInstances } from '../../../../src/state/registry/instance-changes.ts';
 import { MachineDriver } from '../../../harness/machine-driver.ts';
 
 /** Returns the changes of status of a cold start, and a spy that counts two rows for each header of an event. */

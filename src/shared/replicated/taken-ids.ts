@@ -1,26 +1,25 @@
 /**
  * Environments are often deployed from the same files, and so have the same ids. These rules keep a registration outside
- * production from replacing the instance of another environment, and let production take its id back.
+ * production from replacing the instance of another environment, and let production take its id back. The state machine applies
+ * them, and the command line uses them to predict a refusal.
  */
 
-import { addressOf } from '../replicated/drains/addresses.ts';
-import { isPreview, isStandard } from '../replicated/environment-names.ts';
-import { refusalOfMove } from '../replicated/environment-refusals.ts';
-import { RegistryError } from '../replicated/errors.ts';
-import type { InstanceKey } from '../replicated/queries/catalog-queries.ts';
-import { assumedEnvironment, type Registration } from '../replicated/records.ts';
-import { shownInterfaces } from '../replicated/secrets.ts';
-import { sortedJson } from '../replicated/validation/json-values.ts';
+import { addressOf } from './drains/addresses.ts';
+import { isPreview, isStandard } from './environment-names.ts';
+import { type EnvironmentRefusal, refusalOfMove } from './environment-refusals.ts';
+import type { InstanceKey } from './queries/catalog-queries.ts';
+import { assumedEnvironment, type Registration } from './records.ts';
+import { shownInterfaces } from './secrets.ts';
+import { sortedJson } from './validation/json-values.ts';
 
 /** The fields of a registration or a record that show where an instance runs. */
 export type IdHolder = Pick<Registration, 'interfaces' | 'metadata' | 'permanent' | 'compat'>;
 
 const wildcard = /^(0\.0\.0\.0|\[::\]):/;
-const advice = 'Give your instance another id, or deregister the listed one first.';
 
 const environmentOf = ({ metadata }: IdHolder): string => metadata.environment ?? assumedEnvironment;
 
-/** Whether a registration may be refused the id of a listed instance. The state machine has stricter rules for previews. */
+/** Whether a registration may be refused the id of a listed instance. Previews have stricter rules of their own. */
 export function needsFreeId(wanted: IdHolder): boolean {
   return environmentOf(wanted) !== 'production' && !isPreview(environmentOf(wanted));
 }
@@ -28,7 +27,7 @@ export function needsFreeId(wanted: IdHolder): boolean {
 /** Whether a registration would take the id of an instance that it must not replace. */
 export function takesForeignId(wanted: IdHolder & InstanceKey, listed: IdHolder): boolean {
   const [from, to] = [listed.metadata.environment, wanted.metadata.environment];
-  // The state machine decides about a preview's id, and refuses the other moves of further environments at any address.
+  // A preview yields its id, and `refusalOfMove` refuses the other moves of further environments at any address.
   if (!needsFreeId(wanted) || from === to || isPreview(from) || refusalOfMove(wanted, from, to)) return false;
   return !isSameInstance(wanted, listed);
 }
@@ -50,13 +49,6 @@ function isSameInstance(wanted: IdHolder, listed: IdHolder): boolean {
   return listed.permanent === true && own === other;
 }
 
-export function takenIdError(wanted: IdHolder & InstanceKey, listed: IdHolder): RegistryError {
-  const place = listed.metadata.environment ?? 'production (it has no environment)';
-  const message = `Instance '${wanted.id}' of service '${wanted.name}' is listed in ${place}. A registration in ${environmentOf(wanted)} can replace it only from the same address, which must not be a wildcard. ${advice}`;
-  return new RegistryError('validation_error', message, { field: 'id' });
-}
-
-/** The leader forwards only the code, the field and the message of an error, and other errors have the same code and field. */
-export function isTakenIdError(error: unknown): boolean {
-  return error instanceof RegistryError && error.field === 'id' && error.message.endsWith(advice);
+export function takenIdOf({ name, id }: InstanceKey, listed: IdHolder): EnvironmentRefusal {
+  return { name, id, cause: 'taken-id', listed: listed.metadata.environment ?? null };
 }
