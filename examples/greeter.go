@@ -23,6 +23,8 @@ import (
 var (
 	members = strings.Split(variable("MANIFEST_URL", "http://localhost:8500"), ",")
 	client  = &http.Client{Timeout: 3 * time.Second}
+	// An environment such as staging labels this program's instance, and keeps its lookups in that environment.
+	environment = os.Getenv("MANIFEST_ENVIRONMENT")
 )
 
 func main() {
@@ -50,8 +52,13 @@ func main() {
 	// Each process has an id of its own, so it never replaces or deregisters the instance of another process.
 	id := "greeter-" + uuid.New().String()
 	path := "/v1/services/greeter/" + id
+	metadata := "{}"
+	if environment != "" {
+		metadata = fmt.Sprintf(`{"environment": %q}`, environment)
+	}
 	keepRegistered(stopped, path, fmt.Sprintf(
-		`{"name": "greeter", "id": "%s", "version": "1.0.0", "interfaces": {"REST": "http://%s"}}`, id, listener.Addr()))
+		`{"name": "greeter", "id": "%s", "version": "1.0.0", "interfaces": {"REST": "http://%s"}, "metadata": %s}`,
+		id, listener.Addr(), metadata))
 
 	if _, _, err := send("DELETE", path, ""); err != nil {
 		log.Print("cannot deregister: ", err)
@@ -86,14 +93,15 @@ type service struct {
 	turn atomic.Uint64
 }
 
-// lookUp reads the instances of the service. If the registry cannot be reached, the last known instances stay in use.
+// lookUp reads the instances that this program's environment reaches.
+// If the registry cannot be reached, the last known instances stay in use.
 func (s *service) lookUp() {
 	var instances []struct {
 		Status, Presumed string
 		Draining         bool
 		Interfaces       map[string]string
 	}
-	_, text, err := send("GET", "/v1/services/"+s.name+"/instances", "")
+	_, text, err := send("GET", "/v1/services/"+s.name+"?list=true", "")
 	if err == nil {
 		err = json.Unmarshal(text, &instances)
 	}
@@ -161,6 +169,9 @@ func sendTo(method, url, body string) (int, []byte, error) {
 	}
 	if token := os.Getenv("MANIFEST_AUTH_TOKEN"); token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	if environment != "" {
+		request.Header.Set("X-Manifest-Own-Environment", environment)
 	}
 	response, err := client.Do(request)
 	if err != nil {

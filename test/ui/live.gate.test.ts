@@ -47,7 +47,7 @@ describeInBrowser('what a page shows', () => {
     const request = await page.getByRole('link', { name: 'GET /v1/catalog' }).getAttribute('href');
     expect(request).toBe(`${proxy.url}/v1/catalog`);
     await page.getByRole('link', { name: 'billing' }).click();
-    await page.getByText(`curl -s '${proxy.url}/v1/services/billing/instances'`).waitFor();
+    await page.getByText(`curl -s '${proxy.url}/v1/services/billing?list=true'`).waitFor();
     expect(page.errors).toEqual([]);
   });
 

@@ -112,7 +112,7 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
     await using page = await openUi(registry.url, { path: '/services/mail?environment=staging' });
     await page.locator('.commands').getByText('MANIFEST_ENVIRONMENT=staging').waitFor();
-    expect(await page.locator('.commands pre').textContent()).toContain('/mail/instances?environment=staging');
+    expect(await page.locator('.commands pre').textContent()).toContain('/mail?list=true&environment=staging');
   });
 
   it('names filters in the URL of pages that have none', async () => {

@@ -19,8 +19,8 @@ export function commandsFor(
   const mcp = server?.interfaces.MCP && withoutHiddenParts(server.interfaces.MCP);
   const called = calledInterface(instances);
   return {
-    curl: `# instances, with the healthy ones first
-curl -s '${url}/v1/services/${service}/instances${environment ? `?environment=${environment}` : ''}'
+    curl: `# the instances to call, with the healthy ones first
+curl -s '${url}/v1/services/${service}?list=true${environment ? `&environment=${environment}` : ''}'
 # changes as they happen
 curl -sN '${url}/v1/watch?service=${service}${environment ? `&environment=${environment}` : ''}'`,
     CLI: cliProgram(url, [command('get', [service], ...flags), command('watch', [service], ...flags)]),
