@@ -79,7 +79,7 @@ export function grpcMember(channel: Channel): RemoteMember {
     async getInstances(name, filter = {}, options = {}) {
       checkFilters(filter);
       try {
-        const request = { name, ...toQueryRequest(filter, options) };
+        const request = { name, ...toQueryRequest(asInventory(filter), options) };
         const response = await call<GetServiceResponse>('GetService', request, options);
         return fromQueryResponse(response, response.instances);
       } catch (error) {
@@ -156,6 +156,16 @@ export function grpcMember(channel: Channel): RemoteMember {
     close: () => channel.close(),
   };
   return member;
+}
+
+/**
+ * `GetService` returns only the instances that the member chooses for the caller, unless the filter names an environment.
+ * A client chooses by itself, and so needs all of them. Including a standard environment adds no instance to an inventory,
+ * so the members of 0.9.0, whose `GetService` is always one, return the same.
+ */
+function asInventory(filter: InstanceFilter): InstanceFilter {
+  const { environment, include_environment } = filter;
+  return (environment ?? include_environment) === undefined ? { ...filter, include_environment: 'production' } : filter;
 }
 
 /** Reads a service whose instances do not fit into one message. The result is at least as new as its revision. */

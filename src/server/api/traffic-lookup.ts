@@ -1,6 +1,6 @@
 /**
- * Finds the instances of a service that get a caller's traffic, for REST and MCP. It needs only the fields of the records, so
- * it works in a member, in a gateway and over a client.
+ * Finds the instances of a service that get a caller's traffic, for REST, gRPC and MCP. It needs only the fields of the
+ * records, so it works in a member, in a gateway and over a client.
  */
 
 import { andThen, type Eventually } from '../../shared/base/eventually.ts';

@@ -90,6 +90,18 @@ test('forwards long and short messages and the token, and cancels the stream of 
   await expect.poll(() => seen).toEqual({ authorization: 'Bearer reader', isClosed: true });
 });
 
+test.each(['x-manifest-environment', 'x-manifest-own-environment'])('forwards the metadata %s', async (name) => {
+  const seen: unknown[] = [];
+  const member = await startMember((stream, headers) => {
+    seen.push(headers[name]);
+    echo(stream, headers);
+  });
+  const metadata = new Metadata();
+  metadata.set(name, 'staging');
+  await (await startGateway([member])).open(metadata).ask('a');
+  expect(seen).toEqual(['staging']);
+});
+
 test.each([
   [status.UNAUTHENTICATED, [0, 2]],
   [status.UNAVAILABLE, [1, 1]],

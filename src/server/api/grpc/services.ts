@@ -49,6 +49,7 @@ import type { Freshness } from '../call-options.ts';
 import { checkBatchLength } from '../heartbeats.ts';
 import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';
+import { findReached } from '../traffic-lookup.ts';
 import { plain, type Translations, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
 import { serveHeartbeatStream } from './heartbeat-stream.ts';
@@ -120,8 +121,8 @@ export function registryMethods(pipeline: Pipeline): Translations {
     GetService: unary<GetServiceRequest>(operations.instances, (request, call) => {
       const name = parseName(request.name);
       const filter = filterOf(request.filter);
-      return andThen(call.run(operations.instances, { name, filter }, freshnessOf(request)), (result) =>
-        andThen(encodedPage(toQueryResponse(result), result.value, call), (bytes) => unlessTooLong(bytes, name)),
+      return andThen(findReached(call, { name, filter }, freshnessOf(request)), ({ found, reached }) =>
+        andThen(encodedPage(toQueryResponse(found), reached, call), (bytes) => unlessTooLong(bytes, name)),
       );
     }),
     ListServices: unary<ListServicesRequest>(operations.list, async (request, call) => {
@@ -200,7 +201,7 @@ function unlessTooLong(response: Buffer, name: string): Buffer {
   if (response.length <= maxServiceBytes) return response;
   throw new RegistryError(
     'payload_too_large',
-    `${name} has too many instances for one message. Use ListServices with filter.services, page by page.`,
+    `${name} has too many instances for one message. Use ListServices with filter.services, page by page, and set filter.environment, because a list has all standard environments.`,
     { details: { limit_bytes: maxServiceBytes } },
   );
 }

@@ -5,7 +5,7 @@ import { isLoopback } from '../../../shared/base/loopback.ts';
  * `Content-Type` is omitted on purpose. Browsers cache the result of a preflight, which must not allow a write to the
  * same URL.
  */
-const allowedHeaders = 'authorization, if-none-match, last-event-id, x-request-id';
+const allowedHeaders = 'authorization, if-none-match, last-event-id, x-manifest-own-environment, x-request-id';
 
 const maxAgeSeconds = 600;
 

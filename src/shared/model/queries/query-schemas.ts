@@ -97,6 +97,7 @@ export const querySchemas = {
   index: revision,
   wait,
   from: revision,
+  list: truth,
   initial: truth,
   consul: truth,
   progress: wholeFrom(1, 15),

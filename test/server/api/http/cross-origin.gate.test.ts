@@ -73,7 +73,8 @@ describe('a page that was served by', () => {
       expect(answer.status).toBe(204);
       expect(answer.headers).toMatchObject({
         'access-control-allow-origin': headers.origin,
-        'access-control-allow-headers': 'authorization, if-none-match, last-event-id, x-request-id',
+        'access-control-allow-headers':
+          'authorization, if-none-match, last-event-id, x-manifest-own-environment, x-request-id',
       });
     });
 

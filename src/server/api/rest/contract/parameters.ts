@@ -54,6 +54,10 @@ const described = {
     schema: fieldsSchema,
     description: 'Fields to return, separated by commas. name and id are always returned.',
   },
+  list: {
+    description: 'Always return an array, which is empty if the caller reaches no instance.',
+    standard: false,
+  },
   index: {
     description:
       'Long polling: respond when a result has changed after this revision. Use the X-Manifest-Index of the previous response.',
@@ -135,6 +139,11 @@ export const requestHeaders = {
     schema: z.string(),
     description:
       "The environment of the caller's host, or all. A host agent sets it. It decides which instances the caller reaches, and never widens what a token may read.",
+  },
+  'X-Manifest-Own-Environment': {
+    schema: z.string(),
+    description:
+      "The environment in which the caller runs, such as staging. It comes before the environments of the caller's token and host, and never widens what a token may read.",
   },
   Prefer: {
     schema: z.string(),

@@ -24,7 +24,7 @@ const reads = {
   headers: ['If-None-Match'],
 } as const satisfies Partial<ApiEndpoint>;
 
-const lookupRequestHeaders = [...reads.headers, 'X-Manifest-Environment'] as const;
+const lookupRequestHeaders = [...reads.headers, 'X-Manifest-Own-Environment', 'X-Manifest-Environment'] as const;
 const lookupHeaders = ['X-Manifest-Copy-Age-Ms', ...visibilityHeaders] as const;
 const pageHeaders = ['X-Total-Count', 'X-Manifest-Cursor', 'Link', 'X-Manifest-Copy-Age-Ms'] as const;
 
@@ -78,9 +78,9 @@ export const getService = {
   path: '/services/{name}',
   summary: 'Get a service',
   description:
-    "Returns the instances that the caller's environment reaches: an object if there is one, and an array if there are several. Healthy instances come first. A filter that names an environment or an instance replaces that choice.",
+    "Returns the instances that the caller's environment reaches: an object if there is one, and an array if there are several. With list=true, the result is always an array. Healthy instances come first. A filter that names an environment or an instance replaces that choice.",
   headers: lookupRequestHeaders,
-  query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
+  query: [...instanceFilters, 'list', 'consistency', 'fields', ...longPollParameters],
   responses: readResponses('One instance or several.', 'OneOrMoreInstances', lookupHeaders),
   errors: ['not_found', 'service_not_found', 'rate_limit_exceeded'],
   example: { fields: ['interfaces', 'status'] },
@@ -94,7 +94,7 @@ export const getServiceInstances = {
   path: '/services/{name}/instances',
   summary: 'List the instances of a service',
   description:
-    'Always returns an array, with the instances of all standard environments. Healthy instances come first. The array is empty if there is no instance.',
+    'Returns an inventory: an array with the instances of all standard environments, which is empty if there is none. Healthy instances come first. To find the instances to call, use GET /services/{name}?list=true.',
   headers: lookupRequestHeaders,
   query: [...instanceFilters, 'consistency', 'fields', ...longPollParameters],
   responses: readResponses('The instances.', 'ShownInstances', lookupHeaders),
