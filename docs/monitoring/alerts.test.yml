@@ -513,6 +513,67 @@ tests:
           - labels: '{alertname="ManifestServiceNeedsAttention", service="shop"}'
             value: 1
 
+  # Laptops are closed in each cluster. In "both", production fails too, and "unscraped" has no metrics of services.
+  - interval: 1m
+    input_series:
+      - series: 'manifest_registered_instances{job="manifest", cluster="laptops", instance="laptops"}'
+        values: "9x1 4x4"
+      - series: 'manifest_expiries_total{job="manifest", cluster="laptops", instance="laptops", to="removed"}'
+        values: "0x1 5x4"
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", cluster="laptops", instance="laptops"}'
+        values: "0x6"
+      - series: 'manifest_service_verdict{job="manifest-services", cluster="laptops", instance="laptops", service="web", environment="development", state="down"}'
+        values: "_ 1x5"
+      - series: 'manifest_service_instances{job="manifest-services", cluster="laptops", instance="laptops", service="web", environment="development", state="failed"}'
+        values: "_ 2x5"
+      - series: 'manifest_service_verdict{job="manifest-services", cluster="laptops", instance="laptops", service="web", environment="development-anna", state="down"}'
+        values: "_ 1x5"
+      - series: 'manifest_service_instances{job="manifest-services", cluster="laptops", instance="laptops", service="web", environment="development-anna", state="failed"}'
+        values: "_ 2x5"
+      - series: 'manifest_registered_instances{job="manifest", cluster="both", instance="both"}'
+        values: "9x1 4x4"
+      - series: 'manifest_expiries_total{job="manifest", cluster="both", instance="both", to="removed"}'
+        values: "0x1 5x4"
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", cluster="both", instance="both"}'
+        values: "0x6"
+      - series: 'manifest_service_verdict{job="manifest-services", cluster="both", instance="both", service="web", environment="development", state="down"}'
+        values: "_ 1x5"
+      - series: 'manifest_service_instances{job="manifest-services", cluster="both", instance="both", service="web", environment="development", state="failed"}'
+        values: "_ 2x5"
+      - series: 'manifest_service_verdict{job="manifest-services", cluster="both", instance="both", service="web", environment="production", state="down"}'
+        values: "_ 1x5"
+      - series: 'manifest_service_instances{job="manifest-services", cluster="both", instance="both", service="web", environment="production", state="failed"}'
+        values: "_ 2x5"
+      - series: 'manifest_service_verdict{job="manifest-services", cluster="both", instance="both", service="web", environment="staging", state="down"}'
+        values: "_ 1x5"
+      - series: 'manifest_service_instances{job="manifest-services", cluster="both", instance="both", service="web", environment="staging", state="failed"}'
+        values: "_ 2x5"
+      - series: 'manifest_registered_instances{job="manifest", cluster="unscraped", instance="unscraped"}'
+        values: "9x1 4x4"
+      - series: 'manifest_expiries_total{job="manifest", cluster="unscraped", instance="unscraped", to="removed"}'
+        values: "0x1 5x4"
+    promql_expr_test:
+      - expr: count by (alertname, cluster, environment) (ALERTS{alertstate="firing", severity="critical"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceDown", cluster="both", environment="production"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceDown", cluster="both", environment="staging"}'
+            value: 1
+          - labels: '{alertname="ManifestInstancesRemoved", cluster="both"}'
+            value: 1
+          - labels: '{alertname="ManifestInstancesRemoved", cluster="unscraped"}'
+            value: 1
+      - expr: count by (cluster, environment) (ALERTS{alertstate="firing", alertname="ManifestServiceNeedsAttention"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{cluster="laptops", environment="development"}'
+            value: 1
+          - labels: '{cluster="laptops", environment="development-anna"}'
+            value: 1
+          - labels: '{cluster="both", environment="development"}'
+            value: 1
+
   # The callers of billing keep reporting failures, and those of mail do so only for a moment.
   - interval: 1m
     input_series:

@@ -46,10 +46,16 @@ groups:
             after a restore, or the members often elect a new leader.
 
       # Compared with the largest count in the cluster: a member with an empty data directory has no instances yet.
+      # The alert stays silent if only instances in development have failed.
       - alert: ManifestInstancesRemoved
         expr: >
           increase(manifest_expiries_total{to="removed"}[5m])
           > on (job, cluster) group_left max by (job, cluster) (max_over_time(manifest_registered_instances[5m])) / 3
+          unless on (cluster) (
+            max_over_time(manifest_service_instances{state="failed", environment=~"development(-.+)?"}[10m])
+            unless on (cluster)
+              max_over_time(manifest_service_instances{state="failed", environment!~"development(-.+)?"}[10m])
+          )
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} saw {{ $value | humanize }} instances removed in 5 minutes, more than a third of all"
@@ -243,12 +249,13 @@ groups:
   - name: manifest-services
     rules:
       # An hour after its last crash, a service that others need becomes "missing", and the alert goes on. A dependency that
-      # is only missing starts no alert, because it may be a system outside the registry.
+      # is only missing starts no alert, because it may be a system outside the registry. A closed laptop must wake nobody, so
+      # a service that is down in development gets only the warning ManifestServiceNeedsAttention.
       - alert: ManifestServiceDown
         expr: >
           max by (job, cluster, service, environment) (
             (
-              manifest_service_verdict{state="down"}
+              manifest_service_verdict{state="down", environment!~"development(-.+)?"}
               or manifest_service_verdict{state="missing"}
               and on (job, cluster, service, environment) ALERTS{alertname="ManifestServiceDown", alertstate="firing"}
             )

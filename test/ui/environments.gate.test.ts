@@ -69,6 +69,17 @@ describeInBrowser('the choice of environment', () => {
     expect(await pageLink(page, 'Previews').count()).toBe(0);
   });
 
+  it('says before a service is retired in production that its callers will get staging', async () => {
+    await using registry = await startWith([instance('web-p', 'production'), instance('web-s', 'staging')]);
+    await registry.deregister(crash('web-p'));
+    await using page = await openUi(registry.url, { path: '/services/web' });
+    await page.getByRole('button', { name: 'Set expected number' }).click();
+    const warning = page.getByText('Callers without an environment will get web from staging.');
+    await warning.waitFor();
+    await page.getByLabel('Instances that should serve').fill('1');
+    await warning.waitFor({ state: 'detached' });
+  });
+
   it('explains a name in the URL that is no environment', async () => {
     await using registry = await startWith([instance('web-1')]);
     await using page = await openUi(registry.url, { path: '/services?environment=stagign' });

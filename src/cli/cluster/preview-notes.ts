@@ -1,4 +1,4 @@
-/** Only the history shows what a preview has lost after its claim has ended, so `status --environment` asks `why` for that. */
+/** Only the history shows what a preview has lost once it no longer keeps the name, so `status --environment` asks `why` for that. */
 
 import { isUnplannedRemoval } from '../../projections/views/facts/preview-loss.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';

@@ -12,6 +12,7 @@ import {
 import type { Overview, ServiceNote } from '../../shared/model/overview.ts';
 import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../../shared/model/verdict.ts';
 import { clashText } from '../../shared/replicated/consul/spellings.ts';
+import { isDevelopment } from '../../shared/replicated/environment-names.ts';
 import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { holdersOf } from '../../shared/replicated/maintenance.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
@@ -56,7 +57,9 @@ interface Noted {
   readonly isMove?: boolean;
 }
 
-const keyOf = ({ service, verdict, isMove }: Noted): string => `${isMove ? 1 : 0} ${service} ${verdict.environment}`;
+/** The lists are short, so the notes on development come after those on the other environments. */
+const keyOf = ({ service, verdict: { environment }, isMove }: Noted): string =>
+  `${isMove ? 2 : isDevelopment(environment) ? 1 : 0} ${service} ${environment}`;
 const isBefore = (one: Noted, other: Noted): boolean => keyOf(one) < keyOf(other);
 
 export class Mentions {

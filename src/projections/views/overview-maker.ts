@@ -3,7 +3,8 @@ import { TopN } from '../../shared/base/top-n.ts';
 import type { Overview, Problem } from '../../shared/model/overview.ts';
 import { verdictsOf } from '../../shared/model/verdict.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
-import { assumedEnvironment } from '../../shared/replicated/records.ts';
+import { agentService } from '../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { sizeOf } from '../../state/registry/catalog/service-counts.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
@@ -18,7 +19,7 @@ import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
 import type { Candidate, ProblemSummary, Sources } from './problems.ts';
 import { addingDetails, capture, findingProblem, isWorse, noDetails, timestampOf } from './problems.ts';
 import { removalOf } from './service-past.ts';
-import { covering, environmentOfVerdict, isInTrouble } from './subject.ts';
+import { covering, environmentOfVerdict, isInTrouble, listedAmong } from './subject.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
 import { distinctIn, examinedMissing, inReportOrder, maxMissing } from './verdict/needs.ts';
 
@@ -154,9 +155,17 @@ function* examiningServices(sources: Sources, census: Census) {
   }
   const environments = inReportOrder(troubles.keys()).map((environment) => ({
     environment,
+    services: countOwnServices(catalog, census, environment),
     problems: troubles.get(environment) ?? 0,
   }));
   return { worst, summaries, missing, regions, mentions, environments };
+}
+
+/** The members and the nodes are listed as services too, but they do not show that an environment is in use. */
+function countOwnServices(catalog: ReadonlyCatalog, census: Census, environment: Environment): number {
+  const covers = covering(environment);
+  const ofRegistry = [membersService, agentService].filter((name) => listedAmong(catalog.service(name), covers));
+  return Math.max(0, (census.environments.get(environment)?.services ?? 0) - ofRegistry.length);
 }
 
 function* judgingAgain(sources: Sources, candidates: readonly Candidate[]): Sliced<Candidate[]> {

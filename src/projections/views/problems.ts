@@ -28,10 +28,10 @@ import { listingOf } from './past-listing.ts';
 import { findingFailuresBeforeRestart, findingUpHistory, lastEventOf, upChangeOf } from './service-past.ts';
 import type { Covers } from './subject.ts';
 import {
-  asOwnVerdict,
   countsAmong,
   covering,
   coveringCallers,
+  coveringVerdict,
   environmentOfVerdict,
   isInTrouble,
   listedAmong,
@@ -41,7 +41,6 @@ import {
 import type { Records, Verdicts } from './verdict/index.ts';
 import type { LostDependents } from './verdict/needs.ts';
 import { inReportOrder } from './verdict/needs.ts';
-import { findingCovers } from './verdict/scopes.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 
 const maxNames = 10;
@@ -113,14 +112,11 @@ function isOut({ state }: EnvironmentVerdict): boolean {
 /** Returns the problem of a service in the environment of the overview, or else in the one that matters most. */
 export function* findingProblem(sources: Sources, service: string, whole: Verdict): Sliced<Candidate | undefined> {
   const { catalog, rosters, environment } = sources;
-  // The instances without an environment belong to production, even while its callers get only the labelled ones.
-  const troubled = verdictsOf(whole).find((each) => environmentOfVerdict(each) === environment && isInTrouble(each));
-  const verdict: Verdict = troubled ? asOwnVerdict(troubled) : selectVerdict(whole, environment);
+  const verdict = selectVerdict(whole, environment);
   if (!(environment ? isInTrouble(verdict) : verdict.needs_attention)) return undefined;
-  const covers = yield* findingCovers(catalog.service(service), verdict);
-  const own = covering(environmentOfVerdict(verdict));
+  const covers = coveringVerdict(verdict);
   const listed = listedAmong(catalog.service(service), covers);
-  const failures = recentFailuresIn(rosters.of(service).filter((roster) => own(roster.environment)));
+  const failures = recentFailuresIn(rosters.of(service).filter((roster) => covers(roster.environment)));
   const isCaller = environment ? covering(environment) : coveringCallers(whole, verdict);
   const dependents = yield* findingDependents(sources, service, isCaller);
   const counts = yield* countingAmong(listed, covers);
@@ -149,15 +145,15 @@ export function* findingProblem(sources: Sources, service: string, whole: Verdic
     ...(verdict.unserved && { unserved: verdict.unserved }),
   };
   const findings = (yield* sources.verdicts.findingCalls()).get(service) ?? [];
-  const suffers = findings.some((each) => each.role === 'suffers' && own(each.environment));
+  const suffers = findings.some((each) => each.role === 'suffers' && covers(each.environment));
   return {
     summary,
     covers,
     dependents: leadingNames(dependents, maxNames),
     canBeCalled,
     failures,
-    hasCause: suffers || hasLostDependency(sources, service, own),
-    isUnheardOf: !listed && !isGone(sources, service, own),
+    hasCause: suffers || hasLostDependency(sources, service, covers),
+    isUnheardOf: !listed && !isGone(sources, service, covers),
   };
 }
 
@@ -165,8 +161,9 @@ export function* findingProblem(sources: Sources, service: string, whole: Verdic
 function* countingByEnvironment({ catalog, rosters }: Sources, service: string, verdict: Verdict) {
   const all: EnvironmentCounts[] = [];
   for (const environment of inReportOrder(verdictsOf(verdict).flatMap((each) => namedEnvironmentOf(each) ?? []))) {
-    const counts = yield* countingAmong(catalog.service(service), (each) => each === environment);
-    const lost = recentFailuresIn(rosters.of(service)).expired.filter(({ of }) => of.environment === environment);
+    const covers = covering(environment);
+    const counts = yield* countingAmong(catalog.service(service), covers);
+    const lost = recentFailuresIn(rosters.of(service)).expired.filter(({ of }) => covers(of.environment));
     all.push({ environment, instances: sizeOf(counts), instances_up: counts.up, instances_expired: lost.length });
   }
   return all;

@@ -30,6 +30,11 @@ export function environmentOfVerdict({ environment }: EnvironmentVerdict): Envir
   return environment ?? assumedEnvironment;
 }
 
+/** Covers the instances that a verdict is about. */
+export function coveringVerdict(verdict: EnvironmentVerdict): Covers {
+  return covering(environmentOfVerdict(verdict));
+}
+
 /** A preview raises no alarm, but its own reports show the same troubles as those of any other environment. */
 export function isInTrouble({ state }: EnvironmentVerdict): boolean {
   return verdictStates[state].needsAttention;

@@ -8,8 +8,9 @@ import { endpointsOf } from '../../shared/replicated/endpoints.ts';
 import { type InstanceHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
-import type { Environment } from '../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { covering } from './subject.ts';
 
 /** A handover with the default times has ended 30 s after the former leader's last heartbeat. */
 const handoverMs = 35_000;
@@ -33,7 +34,8 @@ type IsIncluded = (instance: InstanceHeader) => boolean;
 
 /** Finds the interfaces, and the lookups of a leader, that return none of a service's instances in an environment. */
 export function* findingUnserved(service: ListedService, environment?: Environment): Sliced<Unserved | null> {
-  const unserved = yield* examining(service, (each) => each.registration.metadata.environment === environment);
+  const covers = covering(environment ?? assumedEnvironment);
+  const unserved = yield* examining(service, (each) => covers(each.registration.metadata.environment));
   const leaderless = service.hasCandidates ? yield* examiningCandidates(service, inElectionOf(environment)) : null;
   // The states of all instances include those of the candidates.
   const states = (unserved ?? leaderless)?.states;

@@ -169,9 +169,8 @@ export function isOnlyPresumed({ state, serving, presumed }: EnvironmentVerdict)
  * environment only if the service has another state elsewhere.
  */
 export function verdictText(verdict: Verdict): string {
-  const { state, environment, region } = verdict;
-  const where = environment ? ` in ${environment}` : ' without an environment';
-  const words = `${rowOf(state)?.word ?? state}${namesEnvironment(verdict) ? where : ''}`;
+  const { state, environment = assumedEnvironment, region } = verdict;
+  const words = `${rowOf(state)?.word ?? state}${namesEnvironment(verdict) ? ` in ${environment}` : ''}`;
   if (state === 'presumed') {
     const since = region === undefined ? sinceRestart : `in the region ${region} since a registry restarted`;
     return `${words} ${since} (keeps its traffic)`;

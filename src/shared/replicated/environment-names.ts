@@ -81,6 +81,11 @@ export function isPreview(environment: string | undefined): boolean {
   return environment?.includes(previewInfix) === true;
 }
 
+/** Returns whether a name is `development`, or that of a separate environment such as `development-anna`. */
+export function isDevelopment(environment: string | undefined): boolean {
+  return environment?.startsWith('development') === true && !isPreview(environment);
+}
+
 /**
  * Returns the environment whose services a preview borrows, or `undefined` for any other environment.
  * @param environment a valid name or pattern

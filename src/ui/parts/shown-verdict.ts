@@ -7,7 +7,6 @@ import type { Problem } from '../../shared/model/overview.ts';
 import {
   countFailing,
   type EnvironmentVerdict,
-  namedEnvironmentOf,
   presumedOf,
   serves,
   servingOf,
@@ -18,8 +17,10 @@ import {
   verdictText,
 } from '../../shared/model/verdict.ts';
 import { isServing } from '../../shared/replicated/conditions.ts';
+import { environmentOf } from '../../shared/replicated/drains/guard.ts';
 import type { ServiceHealth } from '../../shared/replicated/queries/catalog-queries.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { IconName } from './icon-shapes.ts';
 import { count } from './words.ts';
 
@@ -70,7 +71,7 @@ export function shownCallsOfId(id: string, whole: Verdict | undefined): ShownVer
 /** The verdict lists only the first ids, but its count can show that each serving instance has an alarm. */
 export function shownCalls(instance: InstanceRecord, whole: Verdict | undefined): ShownVerdict | undefined {
   if (!whole || !isServing(instance)) return undefined;
-  const own = verdictsOf(whole).find((each) => namedEnvironmentOf(each) === instance.metadata.environment);
+  const own = verdictsOf(whole).find((each) => (each.environment ?? assumedEnvironment) === environmentOf(instance));
   return own && own.serving > 0 && countFailing(own) === own.serving
     ? shownAlarm(own)
     : shownCallsOfId(instance.id, whole);

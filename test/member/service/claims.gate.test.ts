@@ -113,7 +113,7 @@ test("only a token for the preview ends the preview's claim, and it may do so tw
   const ending = { name: 'web', environment: preview, count: 0 };
   for (const environments of [['staging'], ['pr-13-on-staging']])
     await expect(registry.expect(ending, { environments })).rejects.toMatchObject({ code: 'forbidden' });
-  await expect(registry.expect({ ...ending, count: 1 })).rejects.toThrow('Use the number 0 to end its claim');
+  await expect(registry.expect({ ...ending, count: 1 })).rejects.toThrow('Use the number 0 to release the name');
   expect(await dns.find(`${preview}.or-base.web.service.consul`)).not.toEqual(['10.0.0.2']);
   for (const environments of [[preview], ['pr-*-on-staging']])
     expect(await registry.expect(ending, { environments })).toEqual({ ...ending, serving: 0 });

@@ -30,7 +30,7 @@ function readOverview() {
   return inOneGo(makingOverview(records.catalog, state.position, records.history, records)).value;
 }
 
-function endClaim(name: string, environment: Environment): void {
+function release(name: string, environment: Environment): void {
   world.apply({ type: 'expect', name, environment, count: 0 });
 }
 
@@ -113,7 +113,7 @@ test.each([
   expect(isReady('shop', 'mail', sharing)).toBe(expected);
 });
 
-test('says that the claim of production leaves the plain name empty, until that claim is ended', async () => {
+test('says that the name which production keeps is empty for plain callers, until it is released', async () => {
   world.start('mail/a', production);
   world.start('mail/b', staging);
   world.start('shop', { dependencies: ['mail'] });
@@ -124,17 +124,17 @@ test('says that the claim of production leaves the plain name empty, until that 
     expect(await summaryOf(service)).toMatch(
       /has instances in staging, but production has it too or keeps its name, .* release the name with "chora-manifest expect mail 0"\./,
     );
-  expect(await summaryOf('mail', 'staging')).not.toContain('claim');
-  endClaim('mail', 'production');
+  expect(await summaryOf('mail', 'staging')).not.toContain('release the name');
+  release('mail', 'production');
   expect(isReady('shop', 'mail')).toBe(true);
-  expect(await summaryOf('mail')).not.toContain('claim');
+  expect(await summaryOf('mail')).not.toContain('release the name');
 });
 
 test.each([
   [production, 100],
   [production, 4_000],
-  [{}, 700],
-] as const)('the overview mentions the claim that %o keeps after %i s and a clean stop', (metadata, seconds) => {
+  [{}, 4_000],
+] as const)('the overview mentions the name that %o keeps after %i s and a clean stop', (metadata, seconds) => {
   const readNotes = () => {
     const { service_notes = [], vanished_services = [] } = readOverview();
     return [...service_notes, ...vanished_services].map(({ text }) => text).join(' ');
@@ -144,11 +144,11 @@ test.each([
   world.wait(seconds);
   world.stop('mail/a');
   expect(readNotes()).toMatch(/production has it too or keeps its name, .* "chora-manifest expect mail 0"\./);
-  endClaim('mail', 'production');
-  expect(readNotes()).not.toContain('claim');
+  release('mail', 'production');
+  expect(readNotes()).not.toContain('release the name');
 });
 
-test('says that the claim of a crashed preview hides its base, until that claim is ended', async () => {
+test('says that the name which a crashed preview keeps hides its base, until it is released', async () => {
   world.start('mail/base', staging);
   world.start('mail/own', { environment: preview });
   world.start('shop', { environment: preview, dependencies: ['mail'] });
@@ -160,8 +160,41 @@ test('says that the claim of a crashed preview hides its base, until that claim 
     expect(summary).toContain('Its callers in that preview now find no instance.');
     expect(summary).toContain(`release the name with "chora-manifest expect mail 0 --environment ${preview}".`);
   }
-  for (const environment of [undefined, 'staging']) expect(await summaryOf('mail', environment)).not.toContain('claim');
-  endClaim('mail', preview);
+  for (const environment of [undefined, 'staging'])
+    expect(await summaryOf('mail', environment)).not.toContain('release the name');
+  release('mail', preview);
   expect(isReady('shop', 'mail')).toBe(true);
   expect(await summaryOf('mail', preview)).toMatch(/now reach staging\. mail is up in staging[^"]*$/);
+});
+
+test('says that plain callers get staging after a young instance without a label has left', async () => {
+  world.start('mail/a');
+  world.start('mail/b', staging);
+  world.start('shop', { dependencies: ['mail'] });
+  world.wait(700);
+  world.lapse('mail/a');
+  expect(isReady('shop', 'mail')).toBe(false);
+  world.stop('mail/a');
+  expect(isReady('shop', 'mail')).toBe(true);
+  expect(await summaryOf('mail')).not.toContain('release the name');
+});
+
+test('the members share only those instances of production that have no label', () => {
+  world.start('mail/unlabelled');
+  world.start('mail/labelled', production);
+  world.start('shop', { environment: 'development', dependencies: ['mail'] });
+  expect(isReady('shop', 'mail', 'development')).toBe(true);
+  world.lapse('mail/unlabelled');
+  expect(isReady('shop', 'mail', 'development')).toBe(false);
+});
+
+test.each(['staging', 'development-anna', preview] as const)('the registry itself runs in %s', async (environment) => {
+  world.start('manifest/node-1');
+  world.start('shop', { environment, dependencies: ['manifest'] });
+  expect(isReady('shop', 'manifest')).toBe(true);
+  expect(await summaryOf('manifest', environment)).toMatch(/^manifest is up/);
+  expect(await summaryOf('shop', environment)).not.toContain('manifest');
+  const records = { ...world.records, environment };
+  const overview = inOneGo(makingOverview(records.catalog, world.state.position, records.history, records)).value;
+  expect(overview.problems).toEqual([]);
 });

@@ -27,7 +27,7 @@ test('counts services and instances, and finds no problem if all are up', () => 
     at: '2023-11-14T22:13:20.000Z',
     services: 2,
     services_missing: 0,
-    environments: [{ environment: 'production', problems: 0 }],
+    environments: [{ environment: 'production', services: 2, problems: 0 }],
     instances: 3,
     instances_up: 3,
     instances_serving: 3,
@@ -125,12 +125,10 @@ test('lists a service while no candidate of an environment can lead, but not dur
   drain('a');
   expect(texts()).toEqual([]);
   drain('b');
-  // The leader without an environment also leads production, but the instances that name production all drain.
-  expect(overview().problems.map(({ verdict, unserved }) => [verdict?.state, unserved])).toEqual([
-    ['draining', undefined],
-  ]);
+  // The instance without a label serves production, and leads it.
+  expect(texts()).toEqual([]);
   drain('c');
-  expect(texts()).toEqual(['no leader (draining)']);
+  expect(texts()).toEqual(["no instance in Consul's API, and no leader (draining)"]);
   machine.deregister('db', 'c');
   expect(texts()).toEqual(['no leader in production (draining)']);
   machine.pass(120_000);

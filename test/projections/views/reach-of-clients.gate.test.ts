@@ -71,7 +71,7 @@ afterAll(() => running.stop());
 test.each(environments)('ready and why report whether a client in %s gets a working instance', async (environment) => {
   using client = new ManifestClient(running.url, { environment });
   const outcomes = new Set<string>();
-  for (const { name } of combinations) {
+  for (const { name, unnamed, production, staging } of combinations) {
     const outcome = await client.getService(name).then(
       ({ status, draining }) => (draining ? 'drained' : status),
       ({ code }) => code,
@@ -79,7 +79,10 @@ test.each(environments)('ready and why report whether a client in %s gets a work
     outcomes.add(outcome);
     const { ready } = await read(`services/${environment}-${name}/dependencies`);
     // A client uses a drained instance as its last resort. That instance works, although it does not count as serving.
-    const works = outcome === 'up' || outcome === 'drained';
+    // But an environment is down if one of its instances has failed and none serves, and only production has two here.
+    const getsStaging = environment === 'staging' && staging !== 'absent';
+    const hasFailure = !getsStaging && [unnamed, production].includes('failed');
+    const works = outcome === 'up' || (outcome === 'drained' && !hasFailure);
     expect.soft(ready, `${name}: ${outcome}`).toBe(works);
     // Without an environment, `why` is about all environments.
     if (!environment) continue;

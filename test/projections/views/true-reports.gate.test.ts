@@ -48,8 +48,8 @@ describe('a report on one environment', () => {
       expect(overviewIn(environment).problems).toMatchObject([{ service: 'db', dependents: ['web'], instances: 0 }]);
     expect(overviewIn('staging')).toMatchObject({ problems: [], instances: 2, services: 2 });
     expect(overviewIn('staging').environments).toEqual([
-      { ...production, problems: 1 },
-      { ...staging, problems: 0 },
+      { ...production, services: 1, problems: 1 },
+      { ...staging, services: 2, problems: 0 },
     ]);
   });
 

@@ -37,11 +37,11 @@ const crossingAdvice =
 export function* describingAbsence(facts: Records, service: string, verdict: EnvironmentVerdict): Sliced<string[]> {
   const { state } = verdict;
   if (state !== 'missing' && state !== 'stopped') return [];
-  const isClaimed = environmentOfVerdict(verdict) === 'production' && keepsClaim(facts, service, 'production');
-  if (state === 'stopped' && !isClaimed) return [];
-  // The claim concerns callers without an environment, and a report on production must not depend on what runs elsewhere.
-  if (isClaimed && facts.environment) return [];
-  const text = yield* describingBoundary(facts, service, isClaimed ? undefined : namedEnvironmentOf(verdict));
+  const isKept = environmentOfVerdict(verdict) === 'production' && keepsClaim(facts, service, 'production');
+  if (state === 'stopped' && !isKept) return [];
+  // The kept name concerns callers without an environment, and a report on production must not depend on what runs elsewhere.
+  if (isKept && facts.environment) return [];
+  const text = yield* describingBoundary(facts, service, isKept ? undefined : namedEnvironmentOf(verdict));
   if (!text) return [];
-  return isClaimed ? [text] : [text, crossingAdvice];
+  return isKept ? [text] : [text, crossingAdvice];
 }

@@ -5,7 +5,7 @@ import type { Sliced } from '../../../shared/base/slices.ts';
 import { phrase, timeOf } from '../../../shared/base/text/phrases.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { findingUpHistory } from '../service-past.ts';
-import { findingCovers } from '../verdict/scopes.ts';
+import { coveringVerdict } from '../subject.ts';
 import { countingServingIds } from '../verdict/tally.ts';
 import { findingChanges } from '../why/changes.ts';
 import { noticeMs } from '../why/investigation.ts';
@@ -52,7 +52,7 @@ export function* findingEndedOutage(
   if (verdict.serving === 0 || beginnings.length === 0) return [];
   const now = { revision: history.lastRevision, wallMs: Math.min(...beginnings) + shortlyMs };
   const listed = catalog.service(service);
-  const covers = yield* findingCovers(listed, verdict);
+  const covers = coveringVerdict(verdict);
   const counts = yield* findingUpHistory(service, history, now, yield* countingServingIds(listed, covers), covers);
   const times = counts.map(({ at }) => Date.parse(at));
   const isNear = (fromMs = 0, toMs = -Infinity) =>

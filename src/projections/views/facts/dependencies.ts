@@ -7,7 +7,7 @@ import { namedEnvironmentOf, serves, type Verdict, verdictText } from '../../../
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
-import { environmentOfVerdict, isInTrouble, nodeAmong, verdictSeenBy } from '../subject.ts';
+import { coveringVerdict, environmentOfVerdict, isInTrouble, nodeAmong, verdictSeenBy } from '../subject.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { maxDependencies } from '../why/dependencies.ts';
@@ -93,7 +93,7 @@ function* findingRecentOutage({ nowMs }: Scene, dependency: Dependency): Sliced<
 /** Returns the dependencies of the instances that a verdict is about. */
 function listDependencies(service: ListedService | undefined, verdict: EnvironmentVerdict): readonly string[] {
   if (!service || verdict.state === 'stopped') return [];
-  return nodeAmong(service, (each) => each === namedEnvironmentOf(verdict)).dependencies;
+  return nodeAmong(service, coveringVerdict(verdict)).dependencies;
 }
 
 function* findingLossInPreview(scene: Scene, name: string, reached: Verdict): Sliced<FoundFact[]> {

@@ -15,8 +15,8 @@ import { graceMs, lapseMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
 import { isInPastOf } from '../service-past.ts';
+import { coveringVerdict, environmentOfVerdict } from '../subject.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
-import { findingCovers } from '../verdict/scopes.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import { environmentOf } from '../why/losses.ts';
 import { findingCallFacts } from './calls.ts';
@@ -52,7 +52,7 @@ export class Facts {
     const own = distinctFacts(yield* this.#listingIn(yield* this.#preparing(service, verdict, events)));
     const marks = (verdict.others ?? []).flatMap((each): FoundFact | [] => {
       const { environment, needs_attention } = each;
-      const text = `${environment ? `In ${environment}` : 'Without an environment'}, it is ${stateText(each)}.`;
+      const text = `In ${environmentOfVerdict(each)}, it is ${stateText(each)}.`;
       return needs_attention || verdict.state === 'stopped'
         ? { kind: 'environment', subject: service, environment, text }
         : [];
@@ -91,7 +91,7 @@ export class Facts {
     const isRead = (event: RegistryEvent) => isOwn(event) && concernsRosters(eventHeaderOf(event));
     const all = known?.filter(isOwn) ?? (yield* filtering(history.ofService(service), isRead, maxEvents)).reverse();
     const listed = catalog.service(service);
-    const [covers, findings] = [yield* findingCovers(listed, verdict), yield* this.#verdicts.findingCalls()];
+    const [covers, findings] = [coveringVerdict(verdict), yield* this.#verdicts.findingCalls()];
     const roster = rosterIn(rosters.of(service), verdict);
     const events = yield* filtering(all, (event) => covers(environmentOf(eventHeaderOf(event).instance)));
     const lacksEvents = all.length === maxEvents && (all[0]?.atMs ?? 0) > nowMs - lapseMs;

@@ -137,7 +137,8 @@ function note({ catalog, findings }: Weighing, heard: CurrentCallReport, role: R
 /** @param callers the call reports of each caller */
 function* assigningRoles(weighing: Weighing, callers: readonly CurrentCallReport[][]): Sliced<void> {
   const { nowMs } = weighing;
-  const keyOf = ({ callReport, environment }: CurrentCallReport) => `${callReport.name}/${environment ?? ''}`;
+  const keyOf = ({ callReport, environment = assumedEnvironment }: CurrentCallReport) =>
+    `${callReport.name}/${environment}`;
   /** This maps each service in each environment to the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
   /** This maps each instance to the number of callers with an alarm, minus those whose calls all work. */

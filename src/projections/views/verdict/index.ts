@@ -11,8 +11,7 @@ import { hiddenIn, isWithin, type Placed, reachOf } from '../../../shared/model/
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { type EnvironmentVerdict, type Verdict, verdictStates } from '../../../shared/model/verdict.ts';
 import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-events.ts';
-import { isPreview } from '../../../shared/replicated/environment-names.ts';
-import { membersService } from '../../../shared/replicated/members-service.ts';
+import { isDevelopment, isPreview } from '../../../shared/replicated/environment-names.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { CatalogSummary } from '../../../shared/replicated/queries/catalog-queries.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
@@ -41,7 +40,7 @@ import {
   mattersFor,
 } from './needs.ts';
 import { onePerProcess } from './process-counts.ts';
-import { type Scope, scopesOf, sharedBy } from './scopes.ts';
+import { type Scope, scopesOf } from './scopes.ts';
 import { findingShortage, grouping, type Shortage } from './shortage.ts';
 import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
 import { findEarlierIds } from './surplus-ids.ts';
@@ -204,7 +203,7 @@ export class Verdicts {
       const isCovered = ofProduction.some((placed) => isWithin(reach, placed));
       if (!isCovered && (environment || !servesPlainCallers)) present.add(environment);
     }
-    // A kept claim leaves the callers without an environment in production, so they need a verdict there.
+    // A kept name leaves the callers without an environment in production, so they need a verdict there.
     if (hasRival(present) && !present.has(undefined) && keepsClaim(this.#records, service, 'production'))
       present.add('production');
     return present;
@@ -217,7 +216,7 @@ export class Verdicts {
     const serving = tally.serving - tally.repeats;
     const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
     const shortage = yield* findingShortage(roster, tally, covers, nowMs, listed);
-    const { minUp: declared, counting, hasLeader } = sharedBy(tallies, key);
+    const { minUp: declared, counting, hasLeader } = tally;
     const isEmpty = !tallies.has(key);
     const minUp = isEmpty ? (roster?.last?.minUp ?? 0) : declared;
     const awaitsLeader = !hasLeader && Number.isFinite(tally.candidateSinceMs);
@@ -243,7 +242,6 @@ export class Verdicts {
     };
     const { state, region } = stateOf(evidence);
     const needsAttention = verdictStates[state].needsAttention && !isPreview(key);
-    // Production shares its roster with the instances that name no environment, and `expect` counts them all.
     const canEnd =
       needsAttention &&
       roster?.serving === tally.serving &&
@@ -285,8 +283,7 @@ export class Verdicts {
   /** Returns what `verdictIn` and `verdictFor` need to choose among the verdicts on a service. */
   #describeReach(key: Scope['key'], { service, tallies, present }: Subject) {
     if ((key ?? assumedEnvironment) !== assumedEnvironment) return undefined;
-    // All callers reach the members, which the name of their service shows.
-    const shared_with = service === membersService ? undefined : this.#sharedWith(service, key, tallies);
+    const shared_with = this.#sharedWith(service, key, tallies);
     const isUnclaimed = hasRival(present) && claimsFor(this.#records, service, undefined).length === 0;
     return { ...(shared_with && { shared_with }), ...(isUnclaimed && { unclaimed: true }) };
   }
@@ -331,7 +328,7 @@ export class Verdicts {
     const found: (Abroad & { readonly distance: number })[] = [];
     for (const [region, copied] of copiesOf(this.#records, service)) {
       const [first] = copied.headers();
-      // An environment that claims the service here keeps its callers in every region.
+      // An environment that has the service here, or keeps its name, holds its callers in every region.
       const claims = [undefined, copied].flatMap((each) => claimsFor(this.#records, service, environment, each));
       const reach = reachOf(environment, copied.environments.map(hiddenIn), claims);
       const reached = reachedTallies(yield* tallying(copied), reach, this.#records.sharing);
@@ -371,13 +368,16 @@ function describeUnobserved({ presumed, notChecked }: Readonly<Tally>): Pick<Ver
   return { ...(presumed > 0 && { presumed }), ...(notChecked > 0 && { not_checked: notChecked }) };
 }
 
-/** Returns whether the service runs where the callers without an environment go if production does not claim it. */
+/** Returns whether the service runs where the callers without an environment go if production lacks it. */
 function hasRival(present: Environments): boolean {
   return present.has('staging') || present.has('development');
 }
 
-/** The verdicts that need attention come first, and the previews last. Production leads its group, and then the worst state. */
+/**
+ * The verdicts that need attention come first, and the previews last. Production leads its group, and then the worst state.
+ * A failure in development never hides one in another environment.
+ */
 function rankOf({ state, needs_attention, environment }: EnvironmentVerdict): number {
-  const group = isPreview(environment) ? 2 : needs_attention ? 0 : 1;
+  const group = isPreview(environment) ? 3 : !needs_attention ? 2 : isDevelopment(environment) ? 1 : 0;
   return group * (worstFirst.length + 1) + (environment === 'production' ? -1 : worstFirst.indexOf(state));
 }

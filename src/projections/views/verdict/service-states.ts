@@ -8,10 +8,9 @@ import type { NodeState, ServiceState, ServiceStates } from '../../../shared/mod
 import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOutsidePreviews } from '../../../shared/model/verdict.ts';
 import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { nodesIn } from '../../../state/registry/catalog/node-instances.ts';
-import { covering, listedAmong } from '../subject.ts';
+import { coveringVerdict, environmentOfVerdict, listedAmong } from '../subject.ts';
 import { type Records, Verdicts } from './index.ts';
 import { beyondPreviews, distinctIn, examinedMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
@@ -32,48 +31,29 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     const listed = beyondPreviews(catalog.service(service));
 
     const tallies = listed && (yield* tallying(listed));
-    const all = verdictsOutsidePreviews(verdict);
-    for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {
-      const own = all.filter((each) => (each.environment ?? assumedEnvironment) === environment);
-      const hasEnded = own.every(({ state, vanished }) => state === 'stopped' && !vanished);
-      if (hasEnded && !listedAmong(listed, covering(environment))) continue;
-      services.push(stateIn(service, environment, own, tallies));
+    for (const each of verdictsOutsidePreviews(verdict)) {
+      const hasEnded = each.state === 'stopped' && !each.vanished;
+      if (!hasEnded || listedAmong(listed, coveringVerdict(each))) services.push(stateIn(service, each, tallies));
     }
   }
   return { services, nodes: yield* findingNodeStates(catalog) };
 }
 
-/** @param verdicts one verdict, or those on production and on the instances without an environment, which share their series */
-function stateIn(
-  service: string,
-  environment: Environment,
-  verdicts: readonly EnvironmentVerdict[],
-  tallies: Tallies | undefined,
-): ServiceState {
-  const instances = { serving: 0, draining: 0, starting: 0, unknown: 0, failed: 0 };
-  for (const verdict of verdicts) {
-    const { serving, failed, starting = 0 } = verdict;
-    const idle = tallies?.get(namedEnvironmentOf(verdict))?.idle;
-    instances.serving += serving;
-    instances.failed += failed;
-    if (!idle) continue;
+function stateIn(service: string, verdict: EnvironmentVerdict, tallies: Tallies | undefined): ServiceState {
+  const { serving, failed, starting = 0, region, min_up } = verdict;
+  const instances = { serving, draining: 0, starting: 0, unknown: 0, failed };
+  const idle = tallies?.get(namedEnvironmentOf(verdict))?.idle;
+  if (idle) {
     // An instance that starts during its drain counts as draining, and one that has no result yet as unknown.
     const unready = Math.max(0, starting - idle.unchecked);
     const restarting = Math.min(unready, idle.unhealthyInDrain);
-    instances.starting += unready - restarting;
-    instances.draining += idle.leaving + restarting;
-    instances.unknown += idle.unknown;
+    instances.starting = unready - restarting;
+    instances.draining = idle.leaving + restarting;
+    instances.unknown = idle.unknown;
   }
-  const {
-    state: judged = 'stopped',
-    region,
-    min_up,
-    needs_attention,
-  } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
   // The alerts take these states for the end of a trouble, which a restart of the registry must not hide.
-  const state = judged !== 'presumed' ? judged : region ? 'remote' : 'up';
-  const isPartlyDown = !needs_attention && verdicts.some((each) => each.needs_attention && each.failed > 0);
-  return { service, environment, state: isPartlyDown ? 'degraded' : state, minUp: min_up, instances };
+  const state = verdict.state !== 'presumed' ? verdict.state : region ? 'remote' : 'up';
+  return { service, environment: environmentOfVerdict(verdict), state, minUp: min_up, instances };
 }
 
 function* listedNamesIn(catalog: ReadonlyCatalog): Iterable<string> {

@@ -22,7 +22,7 @@ export interface Evidence {
   readonly fallsBack: boolean;
   /** True if its callers reach serving instances, and none of those has been observed since the registry restarted. */
   readonly isOnlyPresumed: boolean;
-  /** True if a preview has lost its last instance, and keeps its claim. A preview has no roster that would show the loss. */
+  /** True if a preview has lost its last instance, and keeps the name. A preview has no roster that would show the loss. */
   readonly isLostPreview: boolean;
   readonly abroad: Abroad | undefined;
   readonly isNeeded: boolean;

@@ -15,7 +15,7 @@ import { serverKey } from '../../../shared/replicated/drains/servers.ts';
 import { unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
 import { isNodeInstance, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import type { Environment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../../state/registry/catalog/rows.ts';
 import { isTerminating } from '../../roster/observations.ts';
@@ -59,6 +59,9 @@ export interface Tally {
   /** The instances that are marked as shared, and how many of them serve. */
   shared: number;
   sharedServing: number;
+  /** The instances without a label, which the members may share too, and how many of them serve. */
+  unlabelled: number;
+  unlabelledServing: number;
   /** When the oldest serving candidate registered. The time is infinite without such a candidate. */
   candidateSinceMs: number;
 }
@@ -72,7 +75,7 @@ interface IdleProcesses {
   unchecked: number;
 }
 
-/** The instances without an environment have the key `undefined`. */
+/** Production's tally includes the instances without a label. It has the key `undefined` if it has no others. */
 export type Tallies = ReadonlyMap<Environment | undefined, Readonly<Tally>>;
 
 /** The tallies of a smaller service are not cached, because counting again is cheap and saves the memory. */
@@ -104,6 +107,8 @@ export function emptyTally(): Tally {
     hasLeader: false,
     shared: 0,
     sharedServing: 0,
+    unlabelled: 0,
+    unlabelledServing: 0,
     candidateSinceMs: Number.POSITIVE_INFINITY,
   };
 }
@@ -146,8 +151,9 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
   const plain = new Set<Tally>();
   const [surplus, earlier] = [findSurplusIds(service), findEarlierIds(service)];
   const tightest = yield* findingTightest(service, surplus);
+  const ofUnlabelled = service.sizeIn(assumedEnvironment) > 0 ? assumedEnvironment : undefined;
   for (const instance of service.headers()) {
-    const { environment } = instance.registration.metadata;
+    const { environment = ofUnlabelled } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
       tally = emptyTally();
@@ -173,9 +179,11 @@ export function* tallying(service: ListedService | undefined): Sliced<Tallies> {
 
 /** Returns with whom the instances of a tally are shared. They are not if only unshared ones among them serve. */
 export function sharedWith(tallies: Tallies, key: Environment | undefined, sharing: Sharing): string | undefined {
-  const { shared = 0, sharedServing = 0, serving = 0 } = tallies.get(key) ?? {};
-  if (sharedServing > 0 || (shared > 0 && serving === 0)) return 'all';
-  return key === undefined ? sharing : undefined;
+  const tally = tallies.get(key);
+  if (!tally) return key === undefined ? sharing : undefined;
+  const isIdle = tally.serving === 0;
+  if ((isIdle ? tally.shared : tally.sharedServing) > 0) return 'all';
+  return (isIdle ? tally.unlabelled : tally.unlabelledServing) > 0 ? sharing : undefined;
 }
 
 /** Returns the tallies of the instances that a caller gets. */
@@ -223,9 +231,15 @@ function countForMinimum(instance: Row, minimum: Minimum, surplus: SurplusIds): 
 }
 
 function countShared(instance: Row, tally: Tally): void {
-  if (!placeOf(instance.registration, undefined).sharedWith) return;
-  tally.shared++;
-  if (standingOf(instance).serves) tally.sharedServing++;
+  const { environment, sharedWith } = placeOf(instance.registration, undefined);
+  if (environment === undefined) {
+    tally.unlabelled++;
+    if (standingOf(instance).serves) tally.unlabelledServing++;
+  }
+  if (sharedWith) {
+    tally.shared++;
+    if (standingOf(instance).serves) tally.sharedServing++;
+  }
 }
 
 function count(instance: Row, tally: Tally, tightest: Tightest, surplus: SurplusIds, earlier: SurplusIds): void {

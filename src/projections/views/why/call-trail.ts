@@ -8,7 +8,7 @@ import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
-import type { Covers } from '../subject.ts';
+import { type Covers, covering } from '../subject.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
 import { maxNames } from '../verdict/call-texts.ts';
 import type { CallFindings } from '../verdict/calls.ts';
@@ -72,10 +72,10 @@ export class CallTrail {
     const failing = new Set(
       heard.flatMap((each) => (hasMostlyFailed(each) && calls.nowMs - each.atMs < currentMs ? each.id : [])),
     );
-    const { environment } = listed.headerOf(first.id)?.registration.metadata ?? {};
+    const covers = covering(listed.headerOf(first.id)?.registration.metadata.environment ?? assumedEnvironment);
     return heard.flatMap(({ id, lease_id, calls: attempts, failures }) => {
       const other = failing.has(id) || attempts === 0 ? undefined : listed.headerOf(id);
-      const isComparable = other && isServing(other) && other.registration.metadata.environment === environment;
+      const isComparable = other && isServing(other) && covers(other.registration.metadata.environment);
       return isComparable && (failures > 0 || other.leaseId === lease_id) ? other : [];
     });
   }

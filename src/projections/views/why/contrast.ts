@@ -9,6 +9,8 @@ import type { ClusterEvent } from '../../../shared/replicated/causes/cluster-eve
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { covering } from '../subject.ts';
 import { dependenciesOf, type FailedDependency } from './dependencies.ts';
 import { environmentOf, idOf, isUnplanned, type Loss, latestMsOf, nameOf } from './losses.ts';
 import type { Outage } from './outages.ts';
@@ -74,7 +76,8 @@ export function ofRegistry(gap: ClusterEvent, dependents: ReadonlySet<string>): 
 export function* judgingSuspect(suspect: Suspect, outage: Outage, together: readonly Loss[]): Sliced<boolean> {
   const { loss, timeline, end } = outage;
   const failedMs = latestMsOf(loss);
-  const isComparable = ({ instance }: Loss | Span) => environmentOf(instance) === environmentOf(loss.instance);
+  const covers = covering(environmentOf(loss.instance) ?? assumedEnvironment);
+  const isComparable = ({ instance }: Loss | Span) => covers(environmentOf(instance));
   const isUnexplained = (other: Loss) =>
     Math.abs(latestMsOf(other) - failedMs) <= togetherMs &&
     (nameOf(other) !== nameOf(loss) || (isUnplanned(other) && isComparable(other))) &&

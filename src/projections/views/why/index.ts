@@ -52,7 +52,7 @@ import { explainingNoOutage } from './no-outage.ts';
 import { explainingNode, summaryOfNodes } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import type { ServicePast } from './past-rosters.ts';
-import { type Account, answerPresent, type Draft, focusing, type Present, toStatements } from './present.ts';
+import { type Account, answerPresent, type Draft, focusedOn, type Present, toStatements } from './present.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import {
   describeGuesses,
@@ -152,7 +152,7 @@ async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft
     const summary = summaryOfNodes(worstNodeProblems(await reader.run(listingNodeProblems(sources))));
     return { statements: toStatements('history', [summary]), verdict, facts: [], affected: [] };
   }
-  const focused = { ...(await reader.run(focusing(catalog, verdict, inquiry))), rosters: rosters.of(service) };
+  const focused = { ...focusedOn(verdict, inquiry), rosters: rosters.of(service) };
   const investigation = await investigate(sources, focused);
   const facts = distinctFacts(await reader.run(source.listing(service, verdict, investigation.past.events)));
   const { outage, hasLater, timeline } = investigation;
@@ -252,7 +252,7 @@ async function addPreviewLoss(sources: Sources, inquiry: Inquiry, ofBase: Draft)
   if (!loss) return ofBase;
   const account = outage && (await explainOutage(sources, inquiry, investigation, outage));
   const { period: _, history: _history, guesses = [], ...found } = account ?? { ...ofBase, history: [] };
-  // While the preview keeps its claim, the rest of the explanation would only repeat the loss.
+  // While the preview keeps the name, the rest of the explanation would only repeat the loss.
   const rest = ofBase.statements.filter(({ kind }) => verdict.environment !== environment || kind === 'verdict');
   const statements = [...toStatements('fact', [loss]), ...toStatements('history', guesses), ...rest];
   const draft = { ...found, statements, verdict, current_facts: [toServiceFact(loss), ...current_facts] };

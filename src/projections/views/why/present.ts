@@ -1,18 +1,15 @@
 /** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
-import type { Sliced } from '../../../shared/base/slices.ts';
 import { counted } from '../../../shared/base/text/formats.ts';
 import { type Phrase, phrase, timeOf, type Wording } from '../../../shared/base/text/phrases.ts';
 import type { Explanation, Statement } from '../../../shared/model/causes/explanation.ts';
 import { serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
 import { hasCount, namesEnvironment, servingText, type Verdict, verdictText } from '../../../shared/model/verdict.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
-import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
 import type { FoundFact } from '../facts/scene.ts';
-import { environmentOfVerdict } from '../subject.ts';
-import { findingCovers } from '../verdict/scopes.ts';
+import { coveringVerdict, environmentOfVerdict } from '../subject.ts';
 import { rosterIn } from '../verdict/shortage.ts';
 import type { Inquiry, Investigation, Sources } from './investigation.ts';
 import { quoted } from './sentences.ts';
@@ -48,11 +45,11 @@ export interface Present extends Sources {
  * Narrows an inquiry to the instances of the verdict. If the service does not run anywhere and none has failed, the
  * verdict names no instances, and the history decides.
  */
-export function* focusing(catalog: ReadonlyCatalog, verdict: Verdict, inquiry: Inquiry): Sliced<Inquiry> {
+export function focusedOn(verdict: Verdict, inquiry: Inquiry): Inquiry {
   const isBlank = verdict.serving + verdict.failed === 0 && !verdict.environment && !verdict.vacancies;
   const environment = inquiry.environment ?? (isBlank ? undefined : environmentOfVerdict(verdict));
   const hasInstances = inquiry.environment ? verdict.serving + verdict.failed > 0 : !isBlank;
-  const covers = hasInstances ? yield* findingCovers(catalog.service(inquiry.service), verdict) : undefined;
+  const covers = hasInstances ? coveringVerdict(verdict) : undefined;
   return { ...inquiry, environment, covers };
 }
 

@@ -29,6 +29,8 @@ export interface SearchHit {
 /** An environment or a preview that has an instance or a problem. */
 export interface EnvironmentState {
   readonly environment: Environment;
+  /** Number of services that have an instance in it, without the members and the nodes. */
+  readonly services: number;
   /** Number of its own services that are in trouble. */
   readonly problems: number;
 }

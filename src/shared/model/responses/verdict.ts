@@ -118,7 +118,7 @@ export interface EnvironmentVerdict {
   readonly needs_attention: boolean;
   /**
    * Instances without an environment count as production. Their verdict lacks the field if the service names no
-   * environment, or has other instances that name production.
+   * environment.
    */
   readonly environment?: Environment | undefined;
   /** Local instances that are up or presumed, and do not drain. */
@@ -139,8 +139,8 @@ export interface EnvironmentVerdict {
   /** The verdict also holds for these callers if their environment lacks the service: all, or development. */
   readonly shared_with?: string | undefined;
   /**
-   * True if production does not claim the service, so that callers without an environment get staging and
-   * development too.
+   * True if production neither has the service nor keeps its name, so that callers without an environment get
+   * staging and development.
    */
   readonly unclaimed?: boolean | undefined;
   /** Instances that count towards min_up, if that number differs from serving, for example because of warnings. */

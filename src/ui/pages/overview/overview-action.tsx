@@ -1,6 +1,7 @@
 import type { Problem } from '../../../shared/model/overview.ts';
 import { namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
@@ -104,9 +105,9 @@ function drainable(
   return inService.filter((each) => affected.includes(each.id) && hasHealthy(each)).map(({ id }) => id);
 }
 
-function canReplace(other: InstanceRecord, { metadata, interfaces }: InstanceRecord): boolean {
-  const hasInterfaces = Object.keys(interfaces).every((type) => Object.hasOwn(other.interfaces, type));
-  return hasInterfaces && other.metadata.environment === metadata.environment;
+function canReplace(other: InstanceRecord, failing: InstanceRecord): boolean {
+  const hasInterfaces = Object.keys(failing.interfaces).every((type) => Object.hasOwn(other.interfaces, type));
+  return hasInterfaces && environmentOf(other) === environmentOf(failing);
 }
 
 /** Shows the advice for a problem, with commands to copy. */

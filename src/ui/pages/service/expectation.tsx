@@ -1,11 +1,13 @@
 import { useState } from 'preact/hooks';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
+import { movedCallersText } from '../../../shared/model/moved-callers.ts';
 import type { Verdict } from '../../../shared/model/verdict.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
+import { useView } from '../../live/use-view.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { useIdentity } from '../../parts/actions/rights.ts';
@@ -45,6 +47,8 @@ function ExpectDialog({ name, verdict, onClose }: ExpectationProps & { readonly 
   const { serving, environment = assumedEnvironment } = verdict;
   const [typed, setTyped] = useState(String(serving));
   const count = typed === '' ? serving : Number(typed);
+  const { value: records } = useView('getInstances', [name, {}]);
+  const moved = count === 0 && movedCallersText(records ?? [], environment);
   const effect =
     count > serving
       ? `The registry waits ten minutes for ${counted(count - serving, 'more instance')}. Failed instances keep their alarm.`
@@ -52,7 +56,11 @@ function ExpectDialog({ name, verdict, onClose }: ExpectationProps & { readonly 
   return (
     <Confirmation
       title={`${count === 0 ? 'Retire' : `Expect ${counted(count, 'instance')} of`} ${name} in ${environment}?`}
-      effects={[{ text: effect }, { text: 'No instance is started or stopped.' }]}
+      effects={[
+        { text: effect },
+        ...(moved ? [{ text: moved, isWarning: true as const }] : []),
+        { text: 'No instance is started or stopped.' },
+      ]}
       label={count === 0 ? 'Retire' : 'Set number'}
       isDestructive={count === 0}
       send={() =>

@@ -45,7 +45,9 @@ export function EnvironmentChoice() {
   useEnvironments();
   if (!hasChoice.value) return null;
   const listed = environments.value;
-  const all = listed.some(isChosen) ? listed : [{ environment: environment.value, problems: 0 }, ...listed];
+  const all = listed.some(isChosen)
+    ? listed
+    : [{ environment: environment.value, services: 0, problems: 0 }, ...listed];
   const previews = all.filter((each) => isPreview(each.environment));
   return (
     <div class="environment-choice">

@@ -31,7 +31,7 @@ it('status begins with a lost service, and expect ends the alarm', async () => {
 });
 
 it.each(['staging', 'pr-12-on-staging'])(
-  "expect 0 in %s ends production's claim only if the command names production",
+  "expect 0 in %s releases production's name only if the command names production",
   async (own) => {
     await using registry = await startMemberWith([]);
     const { client, url } = registry;
@@ -51,7 +51,9 @@ it.each(['staging', 'pr-12-on-staging'])(
 
     const named = await retire('--environment', 'production');
     expect(named.out).toBe('retired web in production\n');
+    expect(named.err).toBe('warning: Callers without an environment will get web from staging.\n');
     expect(await lookUp()).toBe(200);
+    expect((await retire('--environment', 'production')).err).toBe('');
   },
 );
 
@@ -80,7 +82,7 @@ it('status begins with a vanished service, unless it is asked about another envi
   expect(troubleText(overview)).toBe('web is no longer running in staging.');
 });
 
-it('expect 0 ends the claim of a crashed preview, and refuses another number', async () => {
+it('expect 0 releases the name that a crashed preview keeps, and refuses another number', async () => {
   await using registry = await startMemberWith([]);
   vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -97,8 +99,11 @@ it('expect 0 ends the claim of a crashed preview, and refuses another number', a
   await client.deregister({ name: 'web', id: preview, reason: 'exit code 7' });
   const claims = async () => (await client.list({ services: ['web'], include_environment: preview }))[0]?.claims;
   const state = (count: string) => run(['expect', 'web', count, '--environment', preview, '--url', registry.url]);
-  expect((await state('1')).err).toContain('Use the number 0 to end its claim');
+  expect((await state('1')).err).toContain('Use the number 0 to release the name');
   expect(await claims()).toEqual(['staging', preview]);
-  expect(await state('0')).toMatchObject({ out: `${preview} now claims web only while it has an instance\n`, err: '' });
+  expect(await state('0')).toMatchObject({
+    out: `${preview} no longer keeps the name web\n`,
+    err: `warning: Callers in ${preview} will get web from staging.\n`,
+  });
   expect(await claims()).toBeUndefined();
 });

@@ -179,7 +179,7 @@ test('deregister --all removes only the environment of the variable', async () =
   expect([(await commandIn('staging-eu', line)).code, await environmentsOf('cleaned')]).toEqual([0, []]);
 });
 
-test("deregister --all ends a preview's claims, also on a service without any instance", async () => {
+test('deregister --all releases the names that a preview keeps, also on a service without any instance', async () => {
   const environment = 'pr-7-on-staging';
   const names = ['with-base', 'without-base'];
   await add('with-base', 'base', 'staging');

@@ -201,7 +201,7 @@ test.each([
   ['an instance without an environment', [undefined], 'find no instance'],
   ['instances in staging and without an environment', [undefined, 'staging'], 'reach staging'],
 ] as const)(
-  'after the claim of a crashed preview has ended, its report says where callers go beside %s',
+  'after a crashed preview has released its name, its report says where callers go beside %s',
   async (_, others, result) => {
     const { client, start, stop, print } = await startStaging();
     for (const environment of others) await start('fraud', environment);
@@ -238,7 +238,7 @@ test('the clean-up of a preview tells a script, too, that no instance has matche
   expect(outcome).toEqual({ code: 0, out: '', err: `No instance is registered in ${preview}.\n` });
 });
 
-test('the clean-up of a preview ends the claims of its crashes, and downloads no instance of its base', async () => {
+test('the clean-up of a preview releases the names of its crashed services, and downloads no instance of its base', async () => {
   const { client, start, stop, print } = await startStaging();
   for (const name of ['billing', 'fraud', 'web']) await start(name, preview);
   for (const name of ['billing', 'fraud']) await stop(name, preview, 3);

@@ -119,9 +119,9 @@ test('a caller gets the verdict on the instances that it reaches', () => {
   world.start('shop/b', { environment: 'production' });
   world.lapse('shop/b');
   const isReady = () => serves(verdictFor(verdictOf('web'), verdictOf()));
-  expect([isReady(), verdictOf('shop', 'staging').state]).toEqual([false, 'up']);
-  world.lapse('shop/b', 'removed');
   expect([isReady(), verdictOf('shop', 'staging').serving]).toEqual([true, 1]);
+  world.lapse('shop/a');
+  expect([isReady(), verdictOf('shop', 'staging').state]).toEqual([false, 'down']);
 });
 
 test('instances that fell silent together get one line', () => {

@@ -71,22 +71,25 @@ test('reports an environment that has only warnings, although all instances of i
   expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('api');
 });
 
-test('does not let an instance without an environment stand in for those that name production', async () => {
+test('gives production one verdict on its instances with and without the label', async () => {
   const withPort = { ...registration('mail', 'a-old'), interfaces: { REST: 'http://10.0.0.1:80' } };
   world.apply({ type: 'register', registration: withPort, validateDependencies: false });
   world.start('mail/new', production);
-  expect(said('mail')).toEqual(['up', false]);
+  expect(verdictOf('mail')).toEqual({ ...production, state: 'up', needs_attention: false, serving: 2, failed: 0 });
   world.drain('mail/new');
-  expect(said('mail')).toEqual(['draining in production', true]);
-  expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('mail');
-  expect(drainWarningOf('mail', verdictOf('mail'))).toContain('clients that are set to production');
-  expect((await world.why('mail')).summary).toMatch(/^mail is draining in production.* was drained/);
-  world.drain('mail/new', false);
+  expect(said('mail')).toEqual(['up', false]);
+  expect(drainWarningOf('mail', verdictOf('mail'))).toBeNull();
+  world.drain('mail/a-old');
+  expect(said('mail')).toEqual(['draining', true]);
+  expect(drainWarningOf('mail', verdictOf('mail'))).toContain('no other instance of mail is up');
+  for (const id of ['a-old', 'new']) world.drain(`mail/${id}`, false);
+  world.wait(900);
   world.lapse('mail/new');
-  expect(said('mail')).toEqual(['down in production', true]);
-  world.stop('mail/new');
-  world.start('mail/starting', { ...production, version: '2.0.0', hasCheck: true });
-  expect(said('mail')).toEqual(['unknown in production', true]);
+  expect((await world.why('mail')).summary).toMatch(/^mail has been partly down .* 1 of 2 instances is serving/);
+  expect(readsOf(world).overview.problems.find(({ service }) => service === 'mail')).toMatchObject({
+    instances: 2,
+    environments: [{ ...production, instances: 2, instances_up: 1 }],
+  });
 });
 
 test('follows a dependency in a peer region', () => {

@@ -96,17 +96,23 @@ describe('instances that fall silent together', () => {
 });
 
 describe('a dependency', () => {
-  it('is down if the own environment has only a failed instance, whatever serves without an environment', async () => {
-    const stage = new Incidents();
-    stage.start('db/shared');
-    stage.start('db/own', { environment: 'production' });
-    stage.start('web', { environment: 'production', dependencies: ['db'] });
-    stage.wait(900);
-    stage.wait(30, 'db/own');
-    stage.lapse('db/own');
-    stage.crash('web');
-    expect((await stage.why('web')).cause).toBe('dependency');
-  });
+  it.each([
+    ['production', 'crash'],
+    ['staging', 'dependency'],
+  ] as const)(
+    'that has failed in %s beside an instance without a label gives the cause %s',
+    async (environment, cause) => {
+      const stage = new Incidents();
+      stage.start('db/shared');
+      stage.start('db/own', { environment });
+      stage.start('web', { environment, dependencies: ['db'] });
+      stage.wait(900);
+      stage.wait(30, 'db/own');
+      stage.lapse('db/own');
+      stage.crash('web');
+      expect((await stage.why('web')).cause).toBe(cause);
+    },
+  );
 });
 
 it('a lasting outage has the first and the latest output of its check', async () => {

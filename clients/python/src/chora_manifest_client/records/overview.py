@@ -67,6 +67,8 @@ class EnvironmentState(TypedDict):
     """An environment or a preview that has an instance or a problem."""
 
     environment: str
+    #: Number of services that have an instance in it, without the members and the nodes.
+    services: int
     #: Number of its own services that are in trouble.
     problems: int
 

@@ -14,7 +14,7 @@ class EnvironmentVerdict(TypedDict):
     #: Never true for a preview, whatever its state is.
     needs_attention: bool
     #: Instances without an environment count as production. Their verdict lacks the field if the service names no
-    #: environment, or has other instances that name production.
+    #: environment.
     environment: NotRequired[str]
     #: Local instances that are up or presumed, and do not drain.
     serving: int
@@ -31,8 +31,8 @@ class EnvironmentVerdict(TypedDict):
     environment_assumed: NotRequired[bool]
     #: The verdict also holds for these callers if their environment lacks the service: all, or development.
     shared_with: NotRequired[str]
-    #: True if production does not claim the service, so that callers without an environment get staging and
-    #: development too.
+    #: True if production neither has the service nor keeps its name, so that callers without an environment get
+    #: staging and development.
     unclaimed: NotRequired[bool]
     #: Instances that count towards min_up, if that number differs from serving, for example because of warnings.
     counting: NotRequired[int]

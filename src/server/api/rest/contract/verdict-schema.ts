@@ -125,7 +125,7 @@ const environmentVerdict = shape(
     environment: environment
       .optional()
       .describe(
-        'Instances without an environment count as production. Their verdict lacks the field if the service names no environment, or has other instances that name production.',
+        'Instances without an environment count as production. Their verdict lacks the field if the service names no environment.',
       ),
     serving: count.describe('Local instances that are up or presumed, and do not drain.'),
     presumed: count
@@ -154,7 +154,7 @@ const environmentVerdict = shape(
       .boolean()
       .optional()
       .describe(
-        'True if production does not claim the service, so that callers without an environment get staging and development too.',
+        'True if production neither has the service nor keeps its name, so that callers without an environment get staging and development.',
       ),
     counting: count
       .optional()
