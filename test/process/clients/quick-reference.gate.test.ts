@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Cluster, startCluster } from '../../harness/cluster.ts';
 import { projectDirectory, runPython, startPython } from '../../harness/python.ts';
 import { call } from '../../harness/rest.ts';
@@ -67,8 +67,8 @@ afterAll(async () => {
 });
 
 /** The lines that a program printed, and one with its status. */
-async function outputOf(program: string): Promise<string[]> {
-  runner?.stdin.write(`${program}\n`);
+async function outputOf(program: string, label: string, variable: string): Promise<string[]> {
+  runner?.stdin.write(`${JSON.stringify([program, label, variable])}\n`);
   const output: string[] = [];
   while (!output.at(-1)?.startsWith('ended with status ')) {
     const { value, done } = await lines.next();
@@ -107,7 +107,21 @@ test.runIf(hasDocument)(`every Python program of the quick reference is run here
   expect((await runPython([file, 'list'], env)).trimEnd().split('\n')).toEqual(programs);
 });
 
-test.runIf(hasDocument).each(programs)(`the quick reference runs as printed: %s${needs}`, async (program) => {
-  const output = await outputOf(program);
-  expect(output.at(-1), output.join('\n')).toBe('ended with status 0');
+/** These programs look up a service that the test has registered. */
+const callers = programs.filter((program) =>
+  /^(client library API|discovery pattern [14]|workflow 4|pattern [34]|pitfall [356]|quick start)/.test(program),
+);
+
+/** The label is that of the services around the program, and the variable is the program's `MANIFEST_ENVIRONMENT`. */
+describe.each([
+  ['without environments', '', '', programs],
+  ['with all services in development', 'development', 'development', programs],
+  ['with all services in staging', 'staging', 'staging', programs],
+  ['without an environment, among services in development', 'development', '', callers],
+  ['without an environment, among services in staging', 'staging', '', callers],
+])('%s', (_title, label, variable, chosen) => {
+  test.runIf(hasDocument).each(chosen)(`the quick reference runs as printed: %s${needs}`, async (program) => {
+    const output = await outputOf(program, label, variable);
+    expect(output.at(-1), output.join('\n')).toBe('ended with status 0');
+  });
 });

@@ -16,10 +16,12 @@ _opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 class Registry:
     """The nodes' REST addresses. Programs use the first one; every look here goes to another."""
 
-    def __init__(self, urls: Sequence[str]) -> None:
+    def __init__(self, urls: Sequence[str], environment: str = "") -> None:
+        """``environment`` is the label of the services that the programs find."""
         if len(urls) < 2:
             raise ValueError("a look through another node needs at least two nodes")
         self.urls = list(urls)
+        self._label = {"environment": environment} if environment else {}
         self._turn = 0
 
     def instances(self, **filters: str) -> list[dict[str, Any]]:
@@ -37,6 +39,7 @@ class Registry:
 
     def register(self, name: str, instance_id: str = "", **more: Any) -> dict[str, Any]:
         body = {"name": name, "id": instance_id or f"{name}-1", "version": "1.0.0", "interfaces": {"CLI": name}, **more}
+        body["metadata"] = {**self._label, **more.get("metadata", {})}
         status, answer = self._call("POST", "/v1/services", body)
         assert status in (200, 201), (status, answer)
         return body

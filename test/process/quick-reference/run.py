@@ -3,12 +3,14 @@
     run.py list
     run.py each REST_URL REST_URL…
 
-The second one reads the names of programs, a line each. After the output of each program it prints the status with which
-the program ended.
+The second one reads a JSON array from each line: the name of a program, the label of the services around it, and its
+``MANIFEST_ENVIRONMENT``. An empty text stands for none. After the output of each program it prints the status with which the
+program ended.
 
 The programs themselves use http://localhost:8500, as the document says; the URLs are for looking at what they did.
 """
 
+import json
 import os
 import signal
 import sys
@@ -38,17 +40,19 @@ def main(arguments: list[str]) -> int:
         # Each program has a process of its own. To import everything again would take longer than most of them run.
         child = os.fork()
         if child == 0:
-            run(line.rstrip("\n"), arguments[1:])
+            run(arguments[1:], *json.loads(line))
             return 0
         _, status = os.waitpid(child, 0)
         print(f"\nended with status {status}", flush=True)
     return 0
 
 
-def run(name: str, urls: list[str]) -> None:
+def run(urls: list[str], name: str, label: str, variable: str) -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.alarm(LIMIT_SECONDS)
-    registry = Registry(urls)
+    if variable:
+        os.environ["MANIFEST_ENVIRONMENT"] = variable
+    registry = Registry(urls, label)
     registry.clear()
     all_programs()[name].run(registry)
 
