@@ -1,5 +1,6 @@
 /** Entry point of `chora-manifest/testing`: a registry for the tests of services that use one. */
 
+import { forgetRegistrations } from '../client/discovery/process-registrations.ts';
 import { TestCluster } from './test-cluster.ts';
 import { host, tickMs } from './test-member.ts';
 import { type RegionInstance, type RegionOptions, TestRegions } from './test-regions.ts';
@@ -49,6 +50,8 @@ export interface LocalTestRegistry extends TestRegistry {
  */
 export async function startTestRegistry({ authToken }: TestRegistryOptions = {}): Promise<LocalTestRegistry> {
   const cluster = await TestCluster.start(authToken ?? null);
+  // An earlier registry may have had these ports.
+  forgetRegistrations([cluster.ports.rest, cluster.ports.grpc]);
   const regions = new TestRegions(() => cluster.sources);
   const close = (): Promise<void> => cluster.close();
   return {

@@ -134,7 +134,8 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
       const [client, leaders] = [connect({ environment }), environment === 'production' ? ['a'] : []];
       using view = await client.follow().ready();
       expect(view.leader('web')?.id).toBe(leaders[0]);
-      expect(() => view.leader('web', 'development')).toThrow(`only the instances for ${environment}`);
+      expect(view.leader('web', 'production')?.id).toBe('a');
+      expect(() => view.leader('web', 'staging-qa')).toThrow('lacks the instances in staging-qa');
       expect(idsOf(await client.getInstances('web', { leader: true }))).toEqual(leaders);
     }
   });

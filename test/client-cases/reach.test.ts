@@ -42,7 +42,7 @@ describe.for(cases.reach)('the choice $title', ({ service = 'web', instances, cl
     for (const each of records) all.set(each);
     for (const [own, ids] of Object.entries(reaches) as [Caller, string[]][]) {
       expect(idsOf(reachedRecords(records, own)), own).toEqual(ids.toSorted());
-      const scope = new ViewScope({}, () => effectiveCaller(own, caller), undefined as never);
+      const scope = new ViewScope(() => effectiveCaller(own, caller));
       expect(idsOf(new EnvironmentTable(all, scope, () => claims).shown), own).toEqual(ids.toSorted());
     }
   });

@@ -46,7 +46,7 @@ class LiveBoundary(unittest.TestCase):
 
         return check
 
-    def test_a_cache_follows_the_claim_of_production_without_an_event(self) -> None:
+    def test_a_cache_follows_the_name_that_production_keeps(self) -> None:
         self.put("live-kept", "staging", tags=["canary"])
         check = self.watch(self.connect(), "live-kept", tag="canary")
         check(["staging"])

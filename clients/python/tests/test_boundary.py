@@ -23,6 +23,7 @@ from chora_manifest_client.testing.selection import Filter
 from chora_manifest_client.watch_events import GROUPED, WatchEvent
 
 PREVIEW = "pr-12-on-staging"
+DAY = 24 * 3_600
 ADDRESS = {"REST": "http://10.0.0.1:80"}
 
 
@@ -99,20 +100,20 @@ class WithoutSetting(WithRegistry):
         self.put("u")
         self.check(cache, [], tag="canary")
         self.put("u", status="unhealthy")
+        self.check(cache, [], tag="canary")
+        self.registry.remove_instance("web", "u")
         self.check(cache, ["s"], tag="canary")
 
-    def test_an_outage_of_production_leads_to_staging_only_when_the_claim_ends(self) -> None:
+    def test_an_outage_of_production_does_not_lead_to_staging(self) -> None:
         self.put("p", "production")
         self.put("s", "staging")
         cache = self.cache_of(self.connect())
         self.check(cache, ["p"])
         self.registry.remove_instance("web", "p", "expired")
-        self.registry.state.advance(3_500)
+        self.registry.state.advance(30 * DAY)
         self.check(cache, [])
         for choose in self.choices_of(self.connect()):
-            self.assertRaisesRegex(ManifestError, 'has instances in staging, but production has it .*expect web 0"', choose)
-        self.registry.state.advance(100)
-        self.check(cache, ["s"])
+            self.assertRaisesRegex(ManifestError, 'has instances in staging, but production .*keeps its name.*web 0"', choose)
 
     def test_a_service_can_move_from_no_environment_to_development(self) -> None:
         self.put("u")
@@ -122,34 +123,56 @@ class WithoutSetting(WithRegistry):
         self.registry.remove_instance("web", "u")
         self.check(cache, ["d"])
 
-    def test_an_unlabelled_instance_keeps_its_claim_after_ten_minutes_beside_staging(self) -> None:
-        self.put("u")
-        self.put("s", "staging")
-        self.registry.state.advance(600)
-        self.registry.remove_instance("web", "u")
-        self.check(self.cache_of(self.connect()), [])
-
-    def test_prefers_the_only_environment_of_its_own_instances_at_once(self) -> None:
-        for environment in ("production", "staging", "staging-qa"):
-            self.put(environment, environment)
+    def test_all_clients_of_a_process_stay_in_the_environment_of_its_instances(self) -> None:
         for own in ("staging", "staging-qa"):
-            client = self.connect()
-            choices = self.choices_of(client)
+            self.setUp()
+            self.put("p", "production", tags=["qa"])
+            self.put("own", own)
+            client, other = self.connect(), self.connect()
+            choices, cache = [*self.choices_of(client), *self.choices_of(other)], self.cache_of(other)
             client.register("db", "1.0.0", ADDRESS, {"environment": own}, permanent=True)
-            self.assertEqual({choose()["id"] for choose in choices}, {"production"})
+            self.assertEqual({choose()["id"] for choose in choices}, {"p"})
             client.register("shop", "1.0.0", ADDRESS, {"environment": own})
-            self.assertEqual({choose()["id"] for choose in choices}, {own})
-            client.register("mail", "1.0.0", ADDRESS, {"environment": "development"})
-            self.assertEqual({choose()["id"] for choose in choices}, {"production"})
+            self.assertEqual({choose()["id"] for choose in choices}, {"own"})
+            self.check(cache, ["own"])
+            self.registry.remove_instance("web", "own", "expired")
+            self.check(cache, [])
+            self.check(cache, [], tag="qa")
+            for choose in self.choices_of(other):
+                self.assertRaisesRegex(ManifestError, f"a caller in {own} does not reach", choose)
+            for setting in ("production", ""):
+                self.check(self.cache_of(self.connect(setting)), ["p"])
+            other.register("mail", "1.0.0", ADDRESS)
+            self.assertEqual({choose()["id"] for choose in choices}, {"p"})
 
-    def test_stops_preferring_an_environment_that_its_instance_has_left(self) -> None:
-        self.put("p", "production")
-        self.put("s", "staging")
+    def test_a_process_stays_in_its_environment_after_its_deregistration_and_after_its_client_is_closed(self) -> None:
+        self.put("p")
+        with self.connect() as client:
+            client.deregister("shop", client.register("shop", "1.0.0", ADDRESS, {"environment": "staging"}))
+        self.assertEqual(self.connect().get_instances("web"), [])
+
+    def test_only_the_label_production_keeps_a_process_from_development(self) -> None:
+        self.put("d", "development")
+        client = self.connect()
+        own = client.register("shop", "1.0.0", ADDRESS)
+        self.assertEqual(ids_of(client.get_instances("web")), ["d"])
+        client.update("shop", own, metadata={"environment": "production"})
+        self.assertEqual(client.get_instances("web"), [])
+
+    def test_a_process_follows_the_label_of_its_only_instance(self) -> None:
+        for environment in ("production", "staging", "development"):
+            self.put(environment, environment)
         client = self.connect()
         own = client.register("shop", "1.0.0", ADDRESS, {"environment": "stage"})
-        self.assertEqual(client.get_service("web")["id"], "s")
-        client.update("shop", own, metadata={"environment": "production"})
-        self.assertEqual(client.get_service("web")["id"], "p")
+        self.assertEqual(client.get_service("web")["id"], "staging")
+        client.update("shop", own, metadata={"environment": "development"})
+        self.assertEqual(client.get_service("web")["id"], "development")
+
+    def test_a_member_of_0_9_0_holds_it_in_the_environment_that_its_token_prefers(self) -> None:
+        told: dict[str, Any] = {"claims": ["production", "staging"], "caller": "prefers:staging"}
+        found = [record("web", "p", **told), record("web", "s", metadata={"environment": "staging"}, **told)]
+        with ScriptedServer(Respond(200, found, {"X-Manifest-Index": "1"})) as server, ManifestClient(server.url) as client:
+            self.assertEqual(ids_of(client.get_instances("web")), ["s"])
 
     def test_a_cache_keeps_its_instances_for_an_outage_when_its_client_registers(self) -> None:
         self.put("p", "production")
@@ -172,6 +195,18 @@ class WithoutSetting(WithRegistry):
 
 
 class InEnvironment(WithRegistry):
+    def test_production_gets_the_labelled_and_the_unlabelled_instances_alike(self) -> None:
+        self.put("p", "production", "unhealthy")
+        self.put("u")
+        self.assertEqual({choose()["id"] for choose in self.choices_of(self.connect("production"))}, {"u"})
+
+    def test_a_filter_that_hides_its_own_instances_needs_no_second_request(self) -> None:
+        self.put("p", tags=["canary"], manifest_shared=True)
+        client = self.connect("staging")
+        self.assertEqual(ids_of(client.get_instances("web", tag="canary")), ["p"])
+        self.put("s", "staging")
+        self.assertEqual((client.get_instances("web", tag="canary"), len(self.registry.requests)), ([], 2))
+
     def test_each_error_names_the_other_environments_and_the_way_to_share(self) -> None:
         self.put("p", "production")
         self.put("d", "development")
@@ -281,7 +316,7 @@ class Views(unittest.TestCase):
     def test_after_a_loss_of_data_the_last_known_instances_keep_their_claims_and_their_caller(self) -> None:
         self.view.load("web", [self.web("p", "production", caller="staging", claims=["production", PREVIEW])], 1, 0)
         self.view.load("web", [], 10**9, 0)
-        self.assertEqual(self.view.get("web", f"prefers:{PREVIEW}"), ())
+        self.assertEqual(self.view.get("web", PREVIEW), ())
         self.view.load("web", [self.web("s", "staging")], 10**9 + 1, 0)
         self.assertEqual(ids_of(self.view.get("web", "plain")), ["s"])
 

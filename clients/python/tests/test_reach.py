@@ -50,7 +50,7 @@ class BoundaryText(unittest.TestCase):
             "An instance without an environment belongs to production; if it is meant for staging, register it there.",
         )
 
-    def test_names_the_claim_of_a_preview_and_the_command_that_ends_it(self) -> None:
+    def test_names_the_preview_that_keeps_the_name_and_the_command_that_releases_it(self) -> None:
         self.assertEqual(
             boundary_text("db", "a-on-staging", ["staging"], ["staging", "a-on-staging"]),
             "The service 'db' has instances in staging, but a-on-staging has it too or keeps its name, so a caller in "

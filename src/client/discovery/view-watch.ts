@@ -1,5 +1,5 @@
 import type { GroupedWatchQuery } from '../../shared/model/queries/grouped-watch.ts';
-import type { WatchEvent, WatchedRecord } from '../../shared/model/results.ts';
+import type { WatchEvent } from '../../shared/model/results.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/facilities.ts';
@@ -17,8 +17,6 @@ export const againMs = 500;
 const minWaitMs = 2_000;
 
 export interface WatchListener {
-  /** The event with this record waits for the returned promise. */
-  prepare(record: WatchedRecord): Promise<unknown> | undefined;
   /** The watch asks for the whole state, which no event `compacted` announces. */
   beginState(): void;
   take(event: WatchEvent): void;
@@ -90,8 +88,6 @@ export class ViewWatch {
       knownVisibility: this.#visibility,
       onInterrupted: (error) => listener.interrupt(error),
     })) {
-      const preparation = 'record' in event && listener.prepare(event.record);
-      if (preparation) await preparation;
       if (signal.aborted) return;
       const events = this.#reported.take(event);
       if (!events) {

@@ -78,7 +78,7 @@ describe.for(protocols)('over %s', (protocol) => {
       await shown(view).toEqual([]);
     });
 
-    test('a view reports the end of a claim as a change', async () => {
+    test('a view reports the end of a kept name as a change', async () => {
       const { registry, connect, writer, put } = await start();
       await put('s', 'staging');
       const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 };
@@ -96,20 +96,87 @@ describe.for(protocols)('over %s', (protocol) => {
       await expect.poll(known).toEqual(['s']);
     });
 
-    test.for(['staging', 'staging-qa'] as const)('a client prefers %s once it has registered there', async (own) => {
+    const shopIn = (environment?: Environment, id = 'a') => ({
+      ...web,
+      name: 'shop',
+      id,
+      metadata: environment ? { environment } : {},
+    });
+    const reached = async (client: Pick<ManifestClient, 'getInstances'>, filter: InstanceFilter = {}) =>
+      idsOf(await client.getInstances('web', filter));
+
+    test.for(['staging', 'staging-qa'] as const)(
+      'all clients of a process stay in %s once it has registered there',
+      async (own) => {
+        const { connect, writer, put } = await start();
+        await put('p', undefined, { tags: ['qa'] });
+        await put('own', own);
+        const [client, other] = [connect(), connect()];
+        const known = readChanges(await other.follow({ services: ['web'] }).ready());
+        await client.register({ ...shopIn(own, 'permanent'), permanent: true });
+        expect(await reached(client)).toEqual(['p']);
+        await client.register(shopIn(own));
+        expect([await reached(client), await reached(other)]).toEqual([['own'], ['own']]);
+        await expect.poll(known).toEqual(['own']);
+        await writer.deregister({ name: 'web', id: 'own' });
+        await expect(other.getService('web')).rejects.toThrow(`a caller in ${own} does not reach`);
+        expect(await reached(other, { tags: ['qa'] })).toEqual([]);
+        await expect.poll(known).toEqual([]);
+        expect([await reached(connect({ environment: 'production' })), await reached(writer)]).toEqual([['p'], ['p']]);
+        await other.register(shopIn(undefined, 'b'));
+        await expect.poll(known).toEqual(['p']);
+      },
+    );
+
+    test('a process stays in its environment after its deregistration, and after its client is closed', async () => {
       const { connect, put } = await start();
       await put('p');
-      await put('own', own);
       const client = connect();
-      const known = readChanges(await client.follow({ services: ['web'] }).ready());
-      const shop = { ...web, name: 'shop', metadata: { environment: own } };
-      await client.register({ ...shop, id: 'permanent', permanent: true });
-      expect(idsOf(await client.getInstances('web'))).toEqual(['p']);
-      await client.register({ ...shop, id: 'a' });
-      expect(idsOf(await client.getInstances('web'))).toEqual(['own']);
-      await expect.poll(known).toEqual(['own']);
-      await client.register({ ...shop, id: 'b', metadata: {} });
-      await expect.poll(known).toEqual(['p']);
+      await client.deregister(await client.register(shopIn('staging')));
+      client.close();
+      expect(await reached(connect())).toEqual([]);
+    });
+
+    test.for([
+      ['production', []],
+      [undefined, ['d']],
+    ] as const)('a process with the label %s gets %j of a service in development', async ([label, ids]) => {
+      const { connect, put } = await start();
+      await put('d', 'development');
+      const client = connect();
+      await client.register(shopIn(label));
+      expect(await reached(client)).toEqual(ids);
+    });
+
+    test('a process follows the label of its only instance, and ignores that of another program', async () => {
+      const { connect, put } = await start();
+      for (const environment of ['production', 'staging', 'development'] as const) await put(environment, environment);
+      const client = connect();
+      await client.register(shopIn('staging'));
+      await client.update({ name: 'web', id: 'production', metadata: { environment: 'production' } });
+      expect(await reached(client)).toEqual(['staging']);
+      await client.update({ name: 'shop', id: 'a', metadata: { environment: 'development' } });
+      expect(await reached(client)).toEqual(['development']);
+    });
+
+    test('the registrations at one registry do not count at another', async () => {
+      const [first, second] = [await start(), await start()];
+      await second.put('p');
+      await first.connect().register(shopIn('staging'));
+      expect(await reached(second.connect())).toEqual(['p']);
+    });
+
+    test('a filter by the source does not lead staging to the shared instances of a region in which it has the service', async () => {
+      const { registry, connect } = await start();
+      const shared = { ...web, id: 'p', metadata: { manifest_shared: true, tags: ['canary'] } };
+      await registry.setRegion('us', [shared]);
+      const client = connect({ environment: 'staging' });
+      const filter = { source: (await client.list({ datacenter: 'us' }))[0]?.source, tags: ['canary'] };
+      const view = await client.follow(filter).ready();
+      expect([await reached(client, filter), idsOf(view.get('web'))]).toEqual([['us-p'], ['us-p']]);
+      await registry.setRegion('us', [shared, { ...web, id: 's', metadata: { environment: 'staging' } }]);
+      expect([await reached(client, filter), await client.list(filter)]).toEqual([[], []]);
+      await shown(view).toEqual([]);
     });
 
     test('a client without an environment gets the leader of production, and can name another election', async () => {
@@ -211,9 +278,25 @@ describe.for(protocols)('over %s', (protocol) => {
       expect(view.claimsOn('web')).toBeUndefined();
     });
 
-    test('a filtered view needs no second watch in a cluster without environments', async () => {
-      const { registry } = await follow([placed('a')], {}, { tags: ['canary'], datacenter: 'nearest' });
-      expect(registry.watches).toHaveLength(1);
+    test('a filtered view of shared instances needs one watch', async () => {
+      const shared = placed('p', undefined, { metadata: { manifest_shared: true } });
+      const { registry, view } = await follow([shared], { environment: 'staging' }, { tags: ['canary'] });
+      expect([idsOf(view.get('web')), registry.watches.length]).toEqual([['p'], 1]);
+    });
+
+    test('a view of up instances does not borrow what the members share while its own instance is unhealthy', async () => {
+      const state = [placed('s', 'staging'), placed('u', undefined, { shared_with: 'all', claims: ['staging'] })];
+      const { registry, view } = await follow(state, { environment: 'staging' }, { status: 'up' });
+      registry.say(registered(placed('s', 'staging', { status: 'unhealthy', revision: 2 })));
+      await expect.poll(() => view.revision).toBe(2);
+      expect(view.get('web')).toEqual([]);
+      registry.say(gone(placed('s', 'staging'), 3));
+      await shown(view).toEqual(['u']);
+    });
+
+    test('a client stays in staging if a member of 0.9.0 says that its token prefers staging', async () => {
+      const { view } = await follow(both.map((each) => ({ ...each, caller: 'prefers:staging' })));
+      expect(idsOf(view.get('web'))).toEqual(['s']);
     });
 
     test('a view asks for the whole state if a group names an unknown instance', async () => {

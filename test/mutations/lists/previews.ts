@@ -9,8 +9,8 @@ export const previewMutations: readonly Mutation[] = [
     problem: null,
     title: 'A client in a preview falls back to the base if a filter hides its own instances',
     file: 'src/client/discovery/environment-table.ts',
-    search: ', ...this.#scope.hiddenOf(name)], this.#claimsOn(name))',
-    replacement: '])',
+    search: 'counts.kinds, this.#claimsOn(name))',
+    replacement: 'counts.kinds)',
     caughtBy: [{ test: ofClients, named: 'a broken preview does not fall back' }],
   },
   {

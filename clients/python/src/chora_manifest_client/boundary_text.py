@@ -15,6 +15,7 @@ def boundary_text(service: str, caller: Caller, environments: Sequence[str | Non
 
     Args:
         environments: those of the instances that the caller does not reach. ``None`` stands for no environment.
+        claims: the environments that have the service or keep its name.
     """
     own, is_inside = environment_of_caller(caller), kind_of_caller(caller) == "inside"
     steps = (*(steps_of(own) if own else ()), *(() if is_inside else ("production",)))

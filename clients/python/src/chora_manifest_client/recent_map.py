@@ -35,6 +35,10 @@ class RecentMap[Value]:
         self._make_room(key)
         return self._newer.setdefault(key, value if known is None else known)
 
+    def items(self) -> list[tuple[Hashable, Value]]:
+        """Returns all entries, which does not count as their use."""
+        return list((self._older | self._newer).items())
+
     def _make_room(self, key: Hashable) -> None:
         if len(self._newer) >= self._half and key not in self._newer:
             self._older, self._newer = self._newer, {}

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
+from chora_manifest_client.process_registrations import forget_registrations
 from chora_manifest_client.testing import send
 from chora_manifest_client.testing.http_calls import Reply
 
@@ -175,6 +176,7 @@ class ScriptedServer:
 
         self._server = Server(("127.0.0.1", 0), Handler)
         self.port = int(self._server.server_address[1])
+        forget_registrations(self.port)
         self.url = f"http://127.0.0.1:{self.port}"
         self._thread = threading.Thread(target=self._accept, daemon=True)
         self._thread.start()

@@ -22,6 +22,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 from .. import ManifestClient
+from ..process_registrations import forget_registrations
 from .http_calls import Reply
 from .rest import RestApi
 from .state import State
@@ -62,6 +63,7 @@ class TestRegistry:
         self._api = RestApi(self._state, auth_token)
         self._clients: list[ManifestClient] = []
         self._server = _Server((host, port), _handler_of(self._api))
+        forget_registrations(self._server.server_address[1])
         self.url = self._api.url = f"http://{host}:{self._server.server_address[1]}"
         self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,), daemon=True)
         self._thread.start()

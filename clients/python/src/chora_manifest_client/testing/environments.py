@@ -1,86 +1,71 @@
-"""The rules of environments in a registry for tests: which of them claim a service, and which may take an id."""
+"""The rules of environments in a registry for tests: which have a service or keep its name, and which may take an id."""
 
+import math
 import re
 from collections import Counter
 from collections.abc import Callable
-from typing import cast
 
 from ..environment_names import ENVIRONMENTS, base_of
-from ..reach import placed_of
-from ..records import ServiceRecord
-from .record_types import Record
+from .record_types import Key, Record
 
 _HOUR_SECONDS = 3_600
 _WEEK_SECONDS = 7 * 24 * _HOUR_SECONDS
-
-#: Production keeps its claim once it has run for this long beside staging or development.
-_BESIDE_SECONDS = 600
 
 _CRASH = re.compile(r"exit code -?[1-9]\d*|signal [A-Z0-9]+|exception \S+|out of memory")
 _ADDRESS = re.compile(r"(?:[\w+.-]+:/*)??(\[[0-9a-fA-F:.]+\]|[\w.-]+)(:\d+)?(?:[/?#]|$)")
 
 
-class EnvironmentClaims:
+class ServiceEnvironments:
     """Follows the changes of all instances. The caller holds the lock of the state."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        #: For each service, the number of listed instances through which each environment claims it.
+        #: For each service, the number of its instances in each environment. Those without a label are production's.
         self._listed: dict[str, Counter[str]] = {}
-        #: When each claim of a listed instance began, by service and environment.
-        self._since: dict[tuple[str, str], float] = {}
-        #: For each service, the ends of the claims that outlast their instances.
+        self._listed_since: dict[Key, float] = {}
+        #: For each service, the environments that keep its name, and until when.
         self._kept_until: dict[str, dict[str, float]] = {}
-        #: The services that an environment other than production has ever claimed. Only their claims can change a choice.
+        #: The services that have ever run outside production. Only their environments can change a choice.
         self.contested: set[str] = set()
 
-    def on(self, service: str) -> list[str]:
-        """Returns the environments that claim a service: the standard ones first, beginning with production."""
+    def of(self, service: str) -> list[str]:
+        """Returns the environments that have a service or keep its name. Production and the other standard ones come first."""
         kept = (environment for environment, until in self._kept_until.get(service, {}).items() if self._now() < until)
-        claims = {*kept, *+self._listed.get(service, Counter())}
-        return [*(each for each in reversed(ENVIRONMENTS) if each in claims), *sorted(claims.difference(ENVIRONMENTS))]
+        found = {*kept, *+self._listed.get(service, Counter())}
+        return [*(each for each in reversed(ENVIRONMENTS) if each in found), *sorted(found.difference(ENVIRONMENTS))]
 
-    def take(self, kind: str, record: Record, previous: Record | None, reason: str | None) -> None:
-        service, has_left = record["name"], record["status"] == "down"
-        before, after = _claimant_of(previous), None if has_left else _claimant_of(record)
+    def take(self, kind: str, record: Record, previous: Record | None, reason: str | None, at: float) -> None:
+        """``at`` is the time of the change. An expiry can be earlier than now, because a test can skip hours."""
+        service, environment = record["name"], _environment_of(record)
         listed, kept = self._listed.setdefault(service, Counter()), self._kept_until.setdefault(service, {})
-        is_lost = kind == "expired" or (has_left and _CRASH.fullmatch(reason or "") is not None)
-        if before == "production" != after:
-            self._keep_production(service, has_left and "environment" in record["metadata"], is_lost)
-        elif before and base_of(before) and is_lost and listed[before] == 1:
-            kept[before] = self._now() + _HOUR_SECONDS
-        if after:
-            if not listed[after]:
-                self._since[service, after] = self._now()
-            listed[after] += 1
-            if after != "production":
-                kept.pop(after, None)
+        if previous:
+            listed[_environment_of(previous)] -= 1
+        if record["status"] != "down":
+            listed[environment] += 1
+            self._listed_since.setdefault((service, record["id"]), at)
+            if environment != "production":
+                kept.pop(environment, None)
                 self.contested.add(service)
-        if before:
-            listed[before] -= 1
-
-    def _keep_production(self, service: str, has_labelled_left: bool, is_lost: bool) -> None:
-        """Decides whether production's claim outlasts an instance that has stopped claiming."""
-        now, kept = self._now(), self._kept_until[service]
-        ran_seconds = now - self._since[service, "production"]
-        rivals = [now - self._since[service, each] for each in ("staging", "development") if self._listed[service][each]]
-        has_run_beside = any(min(ran_seconds, seconds) >= _BESIDE_SECONDS for seconds in rivals)
-        has_run_long = ran_seconds >= _HOUR_SECONDS
-        until = kept.get("production", now)
-        if until > now or has_run_beside or (has_labelled_left and (is_lost or has_run_long or rivals)):
-            kept["production"] = max(until, now + (_WEEK_SECONDS if has_run_long else _HOUR_SECONDS))
+        else:
+            has_lasted = at - self._listed_since.pop((service, record["id"]), at) >= _HOUR_SECONDS
+            is_labelled_beside_others = "environment" in record["metadata"] and (listed["staging"] or listed["development"])
+            is_lost = kind == "expired" or _CRASH.fullmatch(reason or "") is not None
+            if environment == "production" and (has_lasted or is_labelled_beside_others):
+                kept[environment] = math.inf
+            elif base_of(environment) and is_lost and not listed[environment]:
+                kept[environment] = at + _HOUR_SECONDS
+        # Production's seven days run only while no environment has the service.
+        if kept.get("production", at) > at:
+            kept["production"] = math.inf if listed.total() else at + _WEEK_SECONDS
 
 
-def _claimant_of(record: Record | None) -> str | None:
-    if record is None:
-        return None
-    environment, _, claims_production = placed_of(cast(ServiceRecord, record))
-    return "production" if claims_production else environment
+def _environment_of(record: Record) -> str:
+    return str(record["metadata"].get("environment", "production"))
 
 
 def with_claims(record: Record, claims: list[str]) -> Record:
-    """A record shows the claims only if another environment than its own has one."""
-    own = record["metadata"].get("environment", "production")
+    """A record shows the claims only if they name another environment than its own."""
+    own = _environment_of(record)
     return {**record, "claims": claims} if any(each != own for each in claims) else record
 
 

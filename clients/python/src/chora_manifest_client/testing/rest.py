@@ -148,11 +148,11 @@ class RestApi(RestReads):
             return {}
         name, rest = path[1], list(path[2:])
         if not rest:
-            return {"GET": lambda call: self._instances(call, name, is_list=False)}
+            return {"GET": lambda call: self._instances(call, name, is_inventory=False)}
         key = {"name": name, "id": rest[0]}
         if len(rest) == 1:
             reads: dict[str, Callable[[Call], Reply]] = {
-                "instances": lambda call: self._instances(call, name, is_list=True),
+                "instances": lambda call: self._instances(call, name, is_inventory=True),
                 # A registry for tests does not know its clients.
                 "watchers": lambda call: Reply(200, [], {"Cache-Control": "no-store"}),
                 "dependencies": lambda call: self._related(call, name, "dependencies"),

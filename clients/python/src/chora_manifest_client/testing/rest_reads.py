@@ -114,21 +114,21 @@ class RestReads:
             by_name.setdefault(record["name"], []).append(record)
         return by_name
 
-    def _instances(self, call: Call, name: str, is_list: bool) -> Reply:
+    def _instances(self, call: Call, name: str, is_inventory: bool) -> Reply:
         valid_name(name)
-        refuse_unknown(call.query, (*_FILTERS, *_READ, *POLL_PARAMETERS))
-        conditions = filter_in(call.query, name)
+        refuse_unknown(call.query, (*_FILTERS, *_READ, *POLL_PARAMETERS, *(() if is_inventory else ("list",))))
+        conditions, is_list = filter_in(call.query, name), is_true_in(call.query, "list")
         self._poll(call, conditions)
         listed = [self.state.with_claims(record, conditions) for record in sorted(self.state.find(conditions), key=_order)]
-        if is_list:
+        if is_inventory:
             return self._shown(call, listed)
         records = cast(list[ServiceRecord], listed)
         caller = unset_caller_for(tuple((key, value) for key, values in call.query.items() for value in values))
         found = list(used_records(records, caller, False))
-        if not found:
+        if not (found or is_list):
             message = f"No instance of service '{name}' is registered.{refusal_of(records, caller)}"
             raise Rejection(404, "service_not_found", message)
-        return self._shown(call, found if len(found) > 1 else found[0])
+        return self._shown(call, found if is_list or len(found) > 1 else found[0])
 
     def _instance(self, call: Call, name: str, instance_id: str) -> Reply:
         valid_name(name)

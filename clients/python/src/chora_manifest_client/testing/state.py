@@ -14,7 +14,7 @@ from .checks import seconds_to_removal, seconds_to_unhealthy, ttl_check_of, with
 from .claims import Claims
 from .drains import refusal_text, shortfall_of
 from .elections import Elections, loss_of, without_leadership
-from .environments import EnvironmentClaims, problem_of_taken_id, takes_id_back, with_claims
+from .environments import ServiceEnvironments, problem_of_taken_id, takes_id_back, with_claims
 from .record_types import DEFAULT_MAINTENANCE, Key, Record, time_text
 from .rejections import Rejection, invalid
 from .selection import Event, Filter, concerns
@@ -76,7 +76,7 @@ class State:
         self.generation = 0
         self.is_available = True
         self._last_token = 0
-        self.environments = EnvironmentClaims(self.now)
+        self.environments = ServiceEnvironments(self.now)
         self._forget_locks()
 
     def _forget_locks(self) -> None:
@@ -95,7 +95,7 @@ class State:
         with self.changed:
             self._skipped_seconds += seconds
             self.expire()
-            # A claim of an environment can end without an event.
+            # A kept name can end without an event.
             self.changed.notify_all()
 
     def expire(self) -> float:
@@ -340,7 +340,7 @@ class State:
         with self.changed:
             self.identity = secrets.token_hex(16)
             self.instances, self._beats, self._tombstones, self.journal = {}, {}, {}, Journal()
-            self.environments = EnvironmentClaims(self.now)
+            self.environments = ServiceEnvironments(self.now)
             self._forget_locks()
             self.revision += 1_000_000_000
             self.founding_revision = self.revision
@@ -389,7 +389,8 @@ class State:
             changed["presumed"] = record["presumed"]
         self.instances[key] = changed
         reason = reason or observed_reason(kind, record["status"])
-        self.environments.take(kind, changed, previous, reason)
+        due_at = self._beats.get(key, math.inf) + seconds_to_removal(record) if kind == "expired" else math.inf
+        self.environments.take(kind, changed, previous, reason, min(due_at, self.now()))
         self.history.append(Event(self.revision, kind, changed, previous, self.now(), reason))
         self.changed_at[record["name"]] = time_text(self.now())
         self.changed.notify_all()
@@ -403,7 +404,7 @@ class State:
 
     def claims_on(self, service: str, conditions: Filter) -> list[str]:
         """Returns the claims on a service, except those of the further environments that the lookup omits."""
-        return list(filter(conditions.shows, self.environments.on(service)))
+        return list(filter(conditions.shows, self.environments.of(service)))
 
     def with_claims(self, record: Record, conditions: Filter) -> Record:
         """Returns the record as a lookup or a watch shows it."""
