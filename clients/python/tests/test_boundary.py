@@ -320,6 +320,9 @@ class Views(unittest.TestCase):
         self.view.load("web", [self.web("s", "staging")], 10**9 + 1, 0)
         self.assertEqual(ids_of(self.view.get("web", "plain")), ["s"])
 
+    def test_a_view_of_a_source_asks_for_the_claims_of_all_regions(self) -> None:
+        self.assertEqual(ServiceView(self.view._calls, (("source", "us"),)).query, (("source", "us"), ("datacenter", "*")))
+
     def test_a_group_does_not_bring_back_a_claim_that_has_ended(self) -> None:
         self.view.load("web", [self.web("s", "staging", claims=["production", "staging"]), record("web", "u")], 1, 0)
         self.take("deregistered", 2, record("web", "u", "down", claims=["staging"]))

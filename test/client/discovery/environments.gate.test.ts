@@ -172,7 +172,7 @@ describe.for(protocols)('over %s', (protocol) => {
       await registry.setRegion('us', [shared]);
       const client = connect({ environment: 'staging' });
       const filter = { source: (await client.list({ datacenter: 'us' }))[0]?.source, tags: ['canary'] };
-      const view = await client.follow(filter).ready();
+      const view = await client.follow({ ...filter, services: ['web'] }).ready();
       expect([await reached(client, filter), idsOf(view.get('web'))]).toEqual([['us-p'], ['us-p']]);
       await registry.setRegion('us', [shared, { ...web, id: 's', metadata: { environment: 'staging' } }]);
       expect([await reached(client, filter), await client.list(filter)]).toEqual([[], []]);
