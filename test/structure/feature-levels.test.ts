@@ -53,7 +53,6 @@ test.each([
 const readOldData = [
   'member/start-up.ts',
   'projections/history/history.ts',
-  'projections/roster/kept-claims.ts',
   'projections/roster/projected-state.ts',
   'projections/views/overview-maker.ts',
 ];

@@ -54,7 +54,11 @@ export const maxEntriesMissed = defaultRegistryLimits.requestMemoryMax / 2;
 
 interface ProposalsParts {
   readonly quotas: Quotas;
-  readonly levels: { readonly next: number | undefined; check(command: Command): void };
+  readonly levels: {
+    readonly atOpening: number | undefined;
+    readonly holdsWrites: boolean;
+    check(command: Command): void;
+  };
   readonly notes: Pick<ClusterNotes, 'opening'>;
   readonly leases: { stampMs(state: RegistryState): number };
 }
@@ -138,7 +142,7 @@ export class Proposals {
    * continues without an election, makes no instance `unknown`.
    */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
-    const featureLevel = this.#parts.levels.next;
+    const featureLevel = this.#parts.levels.atOpening;
     const notes = this.#parts.notes.opening(vouched);
     return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel, ...notes }, this.#stamp());
   }
@@ -255,6 +259,7 @@ export class Proposals {
   #mustWait(command: ClientCommand, size: Amount, missed: number): boolean {
     // The registry may have applied and forgotten this write. The sender knows when it has caught up.
     if (missed > maxEntriesMissed && command.type !== 'heartbeats') return true;
+    if (this.#parts.levels.holdsWrites) return true;
     // The quotas do not know yet what the inherited commands add.
     return this.#inheritedIndex > 0 && size.bytes > 0;
   }

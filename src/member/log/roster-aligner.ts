@@ -81,7 +81,8 @@ export class RosterAligner {
   tick(): void {
     const { state, nowMs } = this.#context;
     for (const [id, { atMs }] of this.#comparisons) if (!this.#isRecent(atMs)) this.#comparisons.delete(id);
-    if (!isUpToDate(this.#log.caughtUpAtMs, nowMs())) return;
+    // A member of the former release stores its kept names with its rosters, and would lose them in an alignment.
+    if (!isUpToDate(this.#log.caughtUpAtMs, nowMs()) || !state.position.has.keptNames) return;
     if (!this.#round && nowMs() >= this.#nextRoundMs) this.#beginIfDue();
     const round = this.#round;
     if (!round) return;

@@ -6,8 +6,6 @@ import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { compile } from '../../shared/replicated/queries/filters.ts';
 
-const noNews: readonly string[] = [];
-
 /** Derives topics from an instance, beside those of `topicsOf`. It runs for each event while a watch needs it. */
 export type TopicSource = (instance: Instance) => readonly Topic[];
 
@@ -42,8 +40,6 @@ export class Watch {
   #due: number[] | null = null;
   /** True if the registry may have recorded an event about itself since the last `take`. */
   #hasClusterNews = false;
-  /** The services whose claims may have changed since the last `takeClaimNews`. */
-  #claimNews: Set<string> | null = null;
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
 
@@ -120,21 +116,9 @@ export class Watch {
     this.#notify();
   }
 
-  /** Wakes the watch, so that it looks at the claims on a service. */
-  claimsChanged(service: string): void {
-    this.#claimNews = (this.#claimNews ?? new Set<string>()).add(service);
-    this.#notify();
-  }
-
-  takeClaimNews(): Iterable<string> {
-    const news = this.#claimNews ?? noNews;
-    this.#claimNews = null;
-    return news;
-  }
-
   /** Wakes the watch if it has events to deliver. */
   wake(): void {
-    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews || this.#claimNews) this.#notify();
+    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews) this.#notify();
   }
 
   /**

@@ -18,7 +18,7 @@ interface Subscription {
 }
 
 /**
- * Tells the xDS streams of a member which services or claims have changed, in any region. Each service has one watch, which all
+ * Tells the xDS streams of a member which services have changed, in any region. Each service has one watch, which all
  * streams share.
  */
 export class XdsSubscribers {
@@ -80,6 +80,12 @@ export class XdsSubscribers {
     };
   }
 
+  /** Makes the streams read services again whose addresses have changed without an event. */
+  changed(services: readonly string[]): void {
+    for (const service of services)
+      for (const each of this.#subscriptions.get(service)?.subscribers ?? []) each.changed(service);
+  }
+
   /** This method reads only counts, so that its duration does not show the size of a hidden service. */
   #findHidden(
     limit: ReadLimit,
@@ -114,7 +120,6 @@ export class XdsSubscribers {
       const subscribers = new Set<Subscriber>();
       subscription = { watch: this.#watch([service], { isShared: true }), subscribers };
       this.#subscriptions.set(service, subscription);
-      this.#hub.followClaims(subscription.watch);
       this.#onChanges(subscription.watch, (error) => {
         for (const each of subscribers) {
           if (error) each.failed(error);
@@ -133,7 +138,7 @@ export class XdsSubscribers {
   }
 
   #watch(services: readonly string[], watcher: Watcher): Watch {
-    const filter = { services, datacenter: allDatacenters };
+    const filter = { services, datacenter: allDatacenters, followsNames: true };
     return this.#hub.add(filter, this.#hub.history.recent.lastRevision, { ...watcher, acceptsStale: true });
   }
 
@@ -149,7 +154,6 @@ export class XdsSubscribers {
       try {
         watch.moveTo(this.#hub.history.recent.lastRevision);
         void watch.take();
-        watch.takeClaimNews();
       } catch (error) {
         return notify(error);
       }

@@ -2,17 +2,20 @@ import { memoize } from '../../shared/base/memoize.ts';
 import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
 import type { ChangeEvent, WatchedRecord } from '../../shared/model/results.ts';
 import { isInMaintenance, shownPresumption } from '../../shared/replicated/conditions.ts';
+import { datacenterOf, readsRegion } from '../../shared/replicated/datacenters.ts';
 import type { InstanceHeader, MetadataHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../shared/replicated/machine.ts';
 import { inService, type Maintenance } from '../../shared/replicated/maintenance.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { matches, matchesRegistration } from '../../shared/replicated/queries/filters.ts';
+import { showsShared, type VisibleFilter } from '../../shared/replicated/queries/visible-filter.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../../shared/replicated/stored/fields.ts';
 import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { instanceOf, PackedRegistration } from '../../state/registry/catalog/packed-registration.ts';
 import { RowFilter } from '../../state/registry/catalog/row-filter.ts';
 import { newRecord, toRecord } from '../../state/registry/catalog/views.ts';
+import { groupOfNameEvent, type InstanceGroup, nameEventMark } from '../../state/registry/name-events.ts';
 import { isOmitted } from './omitted-events.ts';
 import { visibleSideOf } from './visible-side.ts';
 
@@ -22,11 +25,21 @@ import { visibleSideOf } from './visible-side.ts';
  */
 export function concerns(stored: RegistryEvent, filter: InstanceFilter): boolean {
   if (isOmitted(stored)) return false;
+  const group = groupOfNameEvent(stored);
+  if (group) return followsName(group, filter);
   const event = visibleSideOf(stored, filter);
   const { type, instance, previous } = eventHeaderOf(event);
   const gone = type === 'deregistered' || type === 'expired';
   if (gone ? matchesRemoved(event.previous ?? event.instance, filter) : matchesHeader(instance, filter)) return true;
   return previous !== null && matchesHeader(previous, filter);
+}
+
+/** The conditions on instances do not apply, because the instances that they hide still decide which environment is reached. */
+function followsName({ service, environment, region }: InstanceGroup, filter: VisibleFilter): boolean {
+  const { followsNames, services, name = '', visibility } = filter;
+  if (!followsNames || services?.includes(service) === false || !service.startsWith(name)) return false;
+  if (region !== undefined && !readsRegion(datacenterOf(filter), region)) return false;
+  return !visibility || showsShared(visibility, { name: service, metadata: environment ? { environment } : {} });
 }
 
 const rowFilterOf = memoize(
@@ -52,11 +65,12 @@ export type Topic = string;
 export const everyEvent: Topic = 'all';
 
 /** Returns the narrowest topics that together cover every event that `filter` can match. No event is in two of them. */
-export function topicsFor({ services, dependency, tags }: InstanceFilter): readonly Topic[] {
+export function topicsFor({ services, dependency, tags, followsNames }: VisibleFilter): readonly Topic[] {
   if (services !== undefined) return services.map((service) => `service ${service}`);
-  if (dependency !== undefined) return [`dependency ${dependency}`];
   const tag = tags?.[0];
-  return [tag === undefined ? everyEvent : `tag ${tag}`];
+  if (dependency === undefined && tag === undefined) return [everyEvent];
+  const topic = dependency === undefined ? `tag ${tag}` : `dependency ${dependency}`;
+  return followsNames ? [topic, `tag ${nameEventMark}`] : [topic];
 }
 
 /** Returns the topics of an event, for the instance both before and after the change. */

@@ -2,7 +2,7 @@
 
 import { withoutPort } from '../../shared/base/text/brackets.ts';
 import type { Failure, Fate } from '../../shared/model/verdict.ts';
-import { isCrashReason, readReason } from '../../shared/replicated/causes/recorded-reasons.ts';
+import { isExpiry, isLoss } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing, isTakenAsUp, standingOf } from '../../shared/replicated/conditions.ts';
 import { addressOf, siteOf } from '../../shared/replicated/drains/addresses.ts';
 import { minUpOf } from '../../shared/replicated/drains/min-up.ts';
@@ -50,16 +50,6 @@ export interface InstanceObservation {
 
 export function isRemoval({ type }: Pick<RegistryEvent, 'type'>): boolean {
   return type === 'deregistered' || type === 'expired';
-}
-
-/** Returns whether a rule has removed a failed instance. A member applies such a rule itself, and a host agent deregisters. */
-export function isExpiry({ type, reason }: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
-  return type === 'expired' || (type === 'deregistered' && readReason(reason)?.kind === 'stayed-critical');
-}
-
-/** Returns whether an instance left the catalog because it crashed or expired. */
-export function isLoss(event: Pick<RegistryEvent, 'type' | 'reason'>): boolean {
-  return isExpiry(event) || (event.type === 'deregistered' && isCrashReason(readReason(event.reason)));
 }
 
 /** Returns whether the source of an instance reports that it drains, as Kubernetes does for a pod that terminates. */

@@ -2,7 +2,6 @@
 
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import type { RosterPart } from '../../shared/replicated/machine.ts';
-import type { KeptClaims } from './kept-claims.ts';
 import type { Roster } from './roster.ts';
 import { linesOf } from './stored-rosters.ts';
 
@@ -14,9 +13,6 @@ const itemsPerPart = 250;
 /** A service with more observations is omitted, because encoding them would block the member. */
 const maxItemsOfService = 1_000;
 const maxBytesOfPart = 512 * 1024;
-
-/** This many lines of claims usually take 60 KB. A part takes at most twice as many. */
-export const claimLinesPerPart = 400;
 
 export function countParts(byService: ByService): number {
   let items = 0;
@@ -49,17 +45,6 @@ export function encodePart(byService: ByService, part: number, parts: number): R
     } else if (encoded.omitted.push(service) > itemsPerPart) return null;
   }
   return encoded;
-}
-
-/** Adds the claims of the part's services. A service whose claims do not fit is omitted. */
-export function withClaimLines(part: RosterPart, claims: Pick<KeptClaims, 'services' | 'linesOf'>): RosterPart {
-  const [lines, omitted]: [string[], string[]] = [[], []];
-  for (const service of claims.services()) {
-    const own = isInPart(service, part) ? claims.linesOf(service) : [];
-    if (lines.length + own.length > 2 * claimLinesPerPart) omitted.push(service);
-    else lines.push(...own.map((line) => JSON.stringify(line)));
-  }
-  return { ...part, lines: [...part.lines, ...lines], omitted: [...part.omitted, ...omitted] };
 }
 
 function countItems(rosters: readonly Roster[]): number {

@@ -122,7 +122,7 @@ function listDoubtful(
     [...census.neededElsewhere],
     // An environment that all instances have left for another one looks like a finished job.
     [...rosters.unsettledServices()].filter((name) => catalog.has(name)),
-    rosters.claims.ofPreviews.map(({ service }) => service),
+    rosters.keptNames.ofPreviews.map(({ service }) => service),
     reported,
   ]);
 }

@@ -20,7 +20,6 @@ import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import { makeNode } from '../../state/registry/catalog/service-counts.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
-import { lapseMs } from '../roster/roster.ts';
 import { type Census, takingCensus } from './census.ts';
 import { covering, nodeAmong } from './subject.ts';
 import { findEarlierRows, nodeWithout } from './verdict/counted-once.ts';
@@ -45,15 +44,14 @@ export function* listingPreviews(
   const outside: ServiceNode[] = [];
   const candidates = wanted ?? (catalog.hasFurtherEnvironments ? (yield* takingCensus(catalog)).inPreviews : []);
   const running = [...candidates].filter((name) => catalog.service(name)?.environments.some(isPreview));
-  const lost = records.rosters.claims.ofPreviews.filter(({ service }) => wanted?.has(service) ?? true);
+  const lost = records.rosters.keptNames.ofPreviews.filter(({ service }) => wanted?.has(service) ?? true);
   for (const name of new Set([...running, ...lost.map(({ service }) => service)])) {
     const service = beyondPreviews(catalog.service(name));
     if (service) outside.push(service.nodeOutsidePreviews());
   }
-  for (const { service, environment, untilMs = 0 } of lost) {
+  for (const { service, environment, lostMs } of lost) {
     const verdict = verdictIn(yield* verdicts.judgingOnce(service), environment);
     append(nodes, environment, { ...makeNode(service, { up: 0, unknown: 0, unhealthy: 0 }, []), verdict });
-    const lostMs = untilMs - lapseMs;
     oldestMs.set(environment, Math.min(lostMs, oldestMs.get(environment) ?? lostMs));
     if (slice.isOver()) yield;
   }

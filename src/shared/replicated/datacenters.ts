@@ -35,10 +35,13 @@ export function datacenterOf({ datacenter, source }: Pick<InstanceFilter, 'datac
 }
 
 /** All regions count for `nearest`, because that choice needs the other instances of the service (`nearest.ts`). */
+export function readsRegion(asked: string, region: string | undefined): boolean {
+  return asked === allDatacenters || asked === nearestDatacenter || asked === region;
+}
+
 export function isInDatacenter(instance: Pick<Registration, 'datacenter'>, filter: InstanceFilter): boolean {
   const asked = datacenterOf(filter);
-  if (asked === localDatacenter) return instance.datacenter === undefined;
-  return asked === allDatacenters || asked === nearestDatacenter || asked === instance.datacenter;
+  return asked === localDatacenter ? instance.datacenter === undefined : readsRegion(asked, instance.datacenter);
 }
 
 /** Returns the words that name the requested regions in an error, with a space before them. */

@@ -140,6 +140,8 @@ export const levelFor = {
   reportedPresumptions: 17,
   /** The state machine refuses a registration the id of another environment's instance, and lets production take its id back. */
   guardedIds: 17,
+  /** Kept names are replicated state, and a change of the environments that have or keep a name has a revision. */
+  keptNames: 17,
 };
 
 /** Says for each capability whether a cluster has it. */

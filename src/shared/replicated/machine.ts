@@ -269,6 +269,19 @@ export interface AdvanceClockCommand {
 export interface RaiseLevelCommand {
   readonly type: 'raise-level';
   readonly featureLevel: number;
+  /** If the entry grants the capability `keptNames`, all members replace their kept names with these of the leader. */
+  readonly keptNames?: readonly KeptName[] | undefined;
+}
+
+/** The name of a service that an environment keeps without an instance. `state/registry/kept-names.ts` has the rule. */
+export interface KeptName {
+  readonly service: string;
+  /** The label of the instance that has earned the name. Without a label, the name is production's. */
+  readonly environment?: Environment | undefined;
+  /** The peer region, if that instance was a copy. */
+  readonly region?: string | undefined;
+  /** The end on the lease clock. Production's name has none while any environment has the service. */
+  readonly untilLeaseMs?: number | undefined;
 }
 
 export interface CreateTokenCommand extends Rights, Requested {

@@ -8,6 +8,7 @@ import type {
   CheckReport,
   Command,
   ExpectCommand,
+  KeptName,
   NotedMember,
   OpenTermCommand,
   RecordAuditCommand,
@@ -74,7 +75,7 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
     readonly silence: SilenceNote | null;
   };
   readonly advanceClock?: Record<string, never>;
-  readonly raiseLevel?: { readonly featureLevel: number };
+  readonly raiseLevel?: { readonly featureLevel: number; readonly keptNames: readonly KeptName[] };
   readonly setMaintenance?: Pick<SetMaintenanceCommand, 'name' | 'id' | 'draining' | 'weight'> & WireDrain;
   readonly setNodeMaintenance?: WireDrain & {
     readonly node: string;

@@ -16,6 +16,7 @@ import type {
   ExpiryItem,
   Instance,
   OpenTermCommand,
+  RaiseLevelCommand,
   TokenCommand,
   Tombstone,
 } from '../../shared/replicated/machine.ts';
@@ -38,6 +39,7 @@ import { InstanceFeatures } from './instance-features.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
+import { KeptNames } from './kept-names.ts';
 import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
 import { isIgnoredAt } from './legacy/ignored-commands.ts';
@@ -47,6 +49,7 @@ import { checkLevel } from './levels.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks, restorePauseMs } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
+import { type InstanceGroup, nameEventOf } from './name-events.ts';
 import { NodeBoundary } from './node-boundary.ts';
 import { NodeInvitationTable } from './node-invitation-table.ts';
 import type { Projection, ProjectionFactory } from './projection.ts';
@@ -99,10 +102,11 @@ export class CommandExecutor<Reader = unknown> {
   readonly elections: Elections;
   readonly sources: SourceTable;
   readonly routine: RoutineChanges;
-  readonly copies: Copies = new Copies(this, (region) => this.projection.endRegion(region));
+  readonly copies: Copies = new Copies(this, (region) => this.keptNames.endRegion(region));
+  readonly keptNames: KeptNames;
   /** Catches the errors of the projection and the journals. */
   readonly guard = new ReportGuard();
-  /** Only reports and lookups read the projection. No result of a command may depend on it. */
+  /** No result of a command may depend on the projection. */
   readonly projection: Projection & Reader;
   /** The revisions of the last changes. They are `null` without the capability `lastChanges`. */
   changes: LastChanges | null = null;
@@ -128,7 +132,8 @@ export class CommandExecutor<Reader = unknown> {
   ) {
     this.#catalog = catalog;
     this.#tombstones = tombstones;
-    this.projection = createProjection({ catalog, copies: this.copies, guard: this.guard, position: this });
+    this.keptNames = new KeptNames(this, catalog, this.#recordName.bind(this));
+    this.projection = createProjection({ catalog, keptNames: this.keptNames, guard: this.guard, position: this });
     this.locks = new Locks(this, this.keys, catalog);
     this.nodeInvitations = new NodeInvitationTable(this.tokens, catalog, this.locks.sessions);
     this.routine = new RoutineChanges(this, catalog, () => ({ actor: this.#actor, reason: this.#reason }));
@@ -238,7 +243,7 @@ export class CommandExecutor<Reader = unknown> {
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
-        return yield* this.#raiseLevel(command.featureLevel);
+        return yield* this.#raiseLevel(command);
       case 'create-token':
       case 'note-token-use':
         return this.tokens.execute(command, this.wallMs, this.revision);
@@ -307,6 +312,7 @@ export class CommandExecutor<Reader = unknown> {
       atMs: this.wallMs,
       revision: this.revision,
     });
+    if (command.count === 0) this.keptNames.retire(command.name, command.environment);
     this.#journal(() => this.cluster.expected(command, this));
     return { type: 'expected' };
   }
@@ -314,8 +320,6 @@ export class CommandExecutor<Reader = unknown> {
   *#alignRosters(command: AlignRostersCommand): Sliced<CommandResult> {
     const { revision, atMs } = command;
     const isUnchanged = (name: string): boolean => {
-      // The claims on a service also follow its copies.
-      if (this.has.keptClaims && this.copies.lastChange(name) > revision) return false;
       const listed = this.#catalog.service(name);
       if (listed) return (this.changes?.ofService(name, listed.revision) ?? this.revision) <= revision;
       return !this.projection.hasChangedAfter(name, revision);
@@ -393,7 +397,7 @@ export class CommandExecutor<Reader = unknown> {
     if (spared?.leaderToken !== undefined) this.elections.deposeSilent(spared);
   }
 
-  *#raiseLevel(featureLevel: number): Sliced<CommandResult> {
+  *#raiseLevel({ featureLevel, keptNames = [] }: Omit<RaiseLevelCommand, 'type'>): Sliced<CommandResult> {
     checkLevel(featureLevel, this.#supportedLevel);
     const had = this.has;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
@@ -401,12 +405,13 @@ export class CommandExecutor<Reader = unknown> {
     if (this.has.mergedElections && !had.mergedElections) yield* this.elections.merging();
     if (this.has.storedProduction && !had.storedProduction)
       yield* movingStoredToProduction(this.#catalog, this.#instances);
+    if (this.has.keptNames && !had.keptNames) yield* this.keptNames.adopting(keptNames);
     return { type: 'done' };
   }
 
   *#openTerm(command: OpenTermCommand, lastWriteMs: number): Sliced<CommandResult> {
     const { term, coldStart, featureLevel = 0 } = command;
-    yield* this.#raiseLevel(featureLevel);
+    yield* this.#raiseLevel({ featureLevel });
     // Every log begins with an `open-term` command, so entry 1 is the founding of the cluster.
     if (this.entryIndex === 1) {
       this.foundingRevision = revisionAtFounding(this.wallMs);
@@ -467,15 +472,24 @@ export class CommandExecutor<Reader = unknown> {
     const event = this.#packer.eventOf(header, service);
     this.events.push(event);
     service?.changed(this.wallMs);
+    this.keptNames.take(header, service);
     if (datacenter === undefined) {
       this.changes?.note(header);
       this.projection.take(event, header);
       this.locks.sessions.instanceChanged(header);
       if (standsForNodes(name) && (type === 'deregistered' || type === 'expired')) this.#nodeRemoved(instance);
-    } else {
-      this.copies.note(header);
-      this.projection.takeCopy(header);
-    }
+    } else this.copies.note(header);
+  }
+
+  /** Gives a revision to a change of the environments that have a service or keep its name. */
+  #recordName(group: InstanceGroup): void {
+    if (!this.has.keptNames) return;
+    const event = nameEventOf(group, ++this.revision, this.wallMs);
+    this.events.push(event);
+    const { service, region } = group;
+    if (region === undefined) this.changes?.noteRevision(service, this.revision, this.#catalog.has(service));
+    // The environments of this region also decide which copies a lookup gets.
+    this.copies.noteRevision(service, this.revision);
   }
 
   #nodeRemoved(header: InstanceHeader): void {

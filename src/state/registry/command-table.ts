@@ -134,8 +134,12 @@ const table: Table = {
   'raise-level': {
     field: 'raiseLevel',
     level: levelFor.instances,
-    toWire: ({ featureLevel }) => ({ featureLevel }),
-    fromWire: ({ featureLevel }) => ({ type: 'raise-level', featureLevel }),
+    toWire: ({ featureLevel, keptNames = [] }) => ({ featureLevel, keptNames }),
+    fromWire: ({ featureLevel, keptNames }) => ({
+      type: 'raise-level',
+      featureLevel,
+      ...(keptNames.length > 0 && { keptNames: keptNames.map((name) => ({ ...name })) }),
+    }),
     check: null,
   },
   ...drainCodecs,

@@ -9,8 +9,8 @@ export interface StoredChanges {
   /** The latest revision at which any service lost its last instance. */
   readonly extinction: number;
   /**
-   * The revision of the last change for each service where that change removed an instance. For the other services, one
-   * of their instances carries that revision.
+   * The revision of the last change for each service where that change was a removal or a name event. For the other
+   * services, one of their instances carries that revision.
    */
   readonly removals: readonly (readonly [service: string, revision: number])[];
 }
@@ -56,10 +56,17 @@ export class LastChanges {
     serviceSize,
   }: Pick<EventHeader, 'type' | 'revision' | 'instance' | 'serviceSize'>): void {
     if (type !== 'status') this.#registrations = revision;
-    if (serviceSize === 0) this.#extinction = revision;
+    const { name } = instance.registration;
     const isRemoval = type === 'deregistered' || type === 'expired';
-    this.#removals.delete(instance.registration.name);
-    if (isRemoval && serviceSize !== 0) this.#removals.set(instance.registration.name, revision);
+    if (isRemoval || serviceSize === 0) this.noteRevision(name, revision, serviceSize !== 0);
+    else this.#removals.delete(name);
+  }
+
+  /** Notes a change of a service whose revision none of its instances carries. */
+  noteRevision(service: string, revision: number, isListed: boolean): void {
+    this.#removals.delete(service);
+    if (isListed) this.#removals.set(service, revision);
+    else this.#extinction = revision;
     if (this.#removals.size <= maxRemovals) return;
     const [oldest, oldestRevision] = this.#removals.entries().next().value ?? ['', 0];
     this.#removals.delete(oldest);

@@ -24,9 +24,11 @@ import { isAttemptAfter, isProvisional } from './drains/attempts.ts';
 import type { StoredAuditEntry } from './journal/audit-journal.ts';
 import { toClusterEvents } from './journal/cluster-event-texts.ts';
 import type { MassSilence } from './journal/cluster-journal.ts';
+import type { ReadonlyKeptNames } from './kept-names.ts';
 import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
+import { claimOfName, isClaimLine, namesOfClaim } from './legacy/stored-claims.ts';
 import type { BareLeases, LockChange } from './locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from './locks/claim-table.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
@@ -97,8 +99,8 @@ export class RegistryState<Reader = unknown> {
     const { header, instances, ...sections } = capture;
     const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...others } =
       sections;
-    const { leases, lockDelays, vacancies, sources, nodeInvitations, lostLocks, departures, rosters, ...unrestored } =
-      others;
+    const { leases, lockDelays, vacancies, sources, nodeInvitations, lostLocks, departures, ...remaining } = others;
+    const { rosters: lines, keptNames, ...unrestored } = remaining;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#executor.entryIndex = header.appliedIndex;
@@ -135,6 +137,11 @@ export class RegistryState<Reader = unknown> {
     state.#executor.cluster.members = state.guard.run('journal', () => checkedMembers(header));
     yield* state.#catalog.tidying();
     for (const [, catalog] of state.copies.all()) yield* catalog.tidying();
+    const claimed = lines
+      .filter(isClaimLine)
+      .flatMap((line) => state.guard.run('roster', () => namesOfClaim(line, header)) ?? []);
+    state.#executor.keptNames.restore([...claimed, ...keptNames]);
+    const rosters = lines.filter((line) => !isClaimLine(line));
     const services = Array.from(state.#catalog.allServices(), ({ name }) => name);
     yield* state.#executor.projection.restoring(rosters, services, header.wallMs, state.position.has.emptyRosters);
     state.#end(header.appliedIndex);
@@ -196,6 +203,10 @@ export class RegistryState<Reader = unknown> {
   /** The latest mass silence, which may have ended. */
   get massSilence(): MassSilence | null {
     return this.#executor.cluster.massSilence;
+  }
+
+  get keptNames(): ReadonlyKeptNames {
+    return this.#executor.keptNames;
   }
 
   get rosters(): Reader {
@@ -330,7 +341,8 @@ export class RegistryState<Reader = unknown> {
     if (this.isApplying) throw new Error(`Entry ${this.#executor.entryIndex} is applied only in part.`);
     const sessionIndex = this.#executor.locks.sessions.lastIndex;
     const copyChanges = this.#executor.copies.storedChanges();
-    const { firstIndex } = this.#executor;
+    const { firstIndex, has } = this.#executor;
+    const keptNames = this.keptNames.all();
     const header = {
       format: this.#executor.featureLevel,
       appliedIndex: this.#appliedIndex,
@@ -365,9 +377,11 @@ export class RegistryState<Reader = unknown> {
       lostLocks: this.sessions.lostLocks.all(),
       lockDelays: this.keys.lockDelays(),
       sources: this.#executor.sources.stored(),
+      keptNames: has.keptNames ? keptNames : [],
     };
     const instances = this.#executor.copies.frozenWith(this.#catalog);
-    const rosters = this.position.has.storedRosters ? yield* this.#executor.projection.storing() : [];
+    const claims = has.keptClaims && !has.keptNames ? keptNames.map((name) => claimOfName(name, header)) : [];
+    const rosters = has.storedRosters ? [...(yield* this.#executor.projection.storing()), ...claims] : [];
     // The lists of a large state take milliseconds to copy, so other work runs before the caller encodes them.
     if (slice.isOver(instances.length)) yield;
     return { header, ...sections, rosters, instances };
@@ -405,9 +419,10 @@ export class RegistryState<Reader = unknown> {
     this.#executor.wallMs = stamp.wallMs;
     this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.leaseMs);
     this.#forgetOld();
-    const { projection } = this.#executor;
+    const { projection, keptNames } = this.#executor;
     projection.pass(stamp.wallMs);
-    if (projection.needsTidying) for (const _ of projection.tidying(stamp.wallMs)) yield none;
+    this.#executor.events = [];
+    if (projection.needsTidying || keptNames.isDue) yield* this.#tidying();
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
     if (remembered && !isAttemptAfter(command, remembered)) {
@@ -415,7 +430,6 @@ export class RegistryState<Reader = unknown> {
       return { requestId, result: remembered, events: [] };
     }
 
-    this.#executor.events = [];
     const executing = this.#executor.execute(command, lastWriteMs);
     let step = executing.next();
     for (; !step.done; step = executing.next()) {
@@ -424,6 +438,7 @@ export class RegistryState<Reader = unknown> {
     }
     const { elections } = this.#executor;
     if (elections.isUnsettled) for (const _ of elections.settling()) yield this.#executor.events.splice(0);
+    if (keptNames.isUnsettled) for (const _ of keptNames.settling()) yield this.#executor.events.splice(0);
     const { sessions } = this.#executor.locks;
     if (!sessions.isSettled) {
       // The events go out before the next pause, because readers already see their revisions.
@@ -439,6 +454,14 @@ export class RegistryState<Reader = unknown> {
     }
     RegistryState.inspect?.(this, this.#executor, 'entry');
     return { requestId, result, events: this.#executor.events };
+  }
+
+  /** Does the work that the time of an entry has made due, and yields all of its events. */
+  *#tidying(): Generator<readonly Change[], void> {
+    const { projection, keptNames, wallMs, events } = this.#executor;
+    if (projection.needsTidying) for (const _ of projection.tidying(wallMs)) yield none;
+    if (keptNames.isDue) for (const _ of keptNames.endingDue()) yield events.splice(0);
+    if (events.length > 0) yield events.splice(0);
   }
 
   #forgetOld(): void {

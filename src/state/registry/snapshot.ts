@@ -18,6 +18,7 @@ import { Rows, simplyUp } from './catalog/rows.ts';
 import { parseDeparture } from './drains/departures.ts';
 import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
+import { parseKeptName } from './kept-names.ts';
 import { parseKeyDeletion, parseKeyEntry, parseLockDelay, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { encodeWithoutColumns } from './legacy/older-snapshots.ts';
@@ -92,6 +93,7 @@ const sections = {
   lostLocks: { read: parseLostLock, isOptional: true },
   departures: { read: parseDeparture, isOptional: true },
   rosters: { read: parseProjectionLine, isOptional: true },
+  keptNames: { read: parseKeptName, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 /** Stands for a line of a journal that could not be read. */

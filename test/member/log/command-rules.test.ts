@@ -48,7 +48,7 @@ function leaderWithLocks({ isRateLimited }: { readonly isRateLimited: boolean })
   const proposals = new Proposals(context, {
     notes: { opening: () => ({}) },
     leases: { stampMs: () => machine.leaseMs },
-    levels: { next: undefined, check() {} },
+    levels: { atOpening: undefined, holdsWrites: false, check() {} },
     quotas: new Quotas(context, testReports({ smallestHeapBytes: 2 ** 20 })),
   });
   let requests = 0;

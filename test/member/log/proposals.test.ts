@@ -66,7 +66,8 @@ class Core {
     notes: { opening: () => ({}) },
     leases: { stampMs: () => stamp.leaseMs },
     levels: {
-      next: undefined,
+      atOpening: undefined,
+      holdsWrites: false,
       check: ({ type }) => {
         if (type === 'set-maintenance') throw new RegistryError('service_unavailable', 'Upgrade b.');
       },

@@ -47,7 +47,7 @@ test('an overview that skips finished jobs equals one that judges them', () => {
         unsettledServices: all,
         notableServices: all,
         lost: rosters.lost,
-        claims: rosters.claims,
+        keptNames: rosters.keptNames,
         lastAddresses: rosters.lastAddresses,
       };
       for (const act of acts) playIfPossible(stage, act, profile);

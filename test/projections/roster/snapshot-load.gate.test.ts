@@ -1,5 +1,5 @@
 /**
- * A member that loads a snapshot at any point must have the same state, rosters, claims and reports as one that has applied the log,
+ * A member that loads a snapshot at any point must have the same state, rosters and reports as one that has applied the log,
  * both at once and after the further entries. All members read one history here, because a snapshot has no events.
  */
 
@@ -7,7 +7,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { History } from '../../../src/projections/history/history.ts';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
-import { isClaimLine } from '../../../src/projections/roster/stored-claims.ts';
 import { makingOverview } from '../../../src/projections/views/overview-maker.ts';
 import { Verdicts } from '../../../src/projections/views/verdict/index.ts';
 import { explain } from '../../../src/projections/views/why/index.ts';
@@ -23,12 +22,9 @@ const scheduler = new Scheduler(systemClock);
 
 /** A snapshot does not store the order of the unclaimed vacancies, which decides the place of the next starting instance. */
 function rostersIn(state: ProjectedState): unknown {
-  const lines = captureOf(state).rosters.filter((line) => !isClaimLine(line));
-  // The order of the claims in a snapshot has no meaning.
-  const { kept, changes } = state.rosters.claims;
-  const claims = [kept, changes].map((table) => fleetServices.map((name) => Object.fromEntries(table.get(name) ?? [])));
+  const lines = captureOf(state).rosters;
   const unclaimed = fleetServices.flatMap((name) => state.rosters.of(name).map((each) => each.unclaimed.newest()));
-  return JSON.parse(JSON.stringify({ lines, claims, unclaimed, summary: state.rostersAt(state.appliedIndex) }));
+  return JSON.parse(JSON.stringify({ lines, unclaimed, summary: state.rostersAt(state.appliedIndex) }));
 }
 
 /** This is several times faster than `toEqual`, which only shows the difference. */

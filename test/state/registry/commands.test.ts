@@ -293,7 +293,10 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   },
   'delete-source': { name: 'a', actor: 'b', environments: ['staging'] },
   'advance-clock': {},
-  'raise-level': { featureLevel: 5 },
+  'raise-level': {
+    featureLevel: 5,
+    keptNames: [{ service: 'a', environment: 'production', region: 'us', untilLeaseMs: 7 }],
+  },
   'set-maintenance': {
     name: 'a',
     id: 'b',

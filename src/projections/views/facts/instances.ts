@@ -6,14 +6,14 @@ import { joinPhrases, phrase, timeOf, toSentence } from '../../../shared/base/te
 import { noneDeclared, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.ts';
 import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
-import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isCrash, isExpiry } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { instanceOf } from '../../../state/registry/catalog/packed-registration.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
-import { isExpiry, isRemoval } from '../../roster/observations.ts';
+import { isRemoval } from '../../roster/observations.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf, shownFailure } from '../verdict/failure.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';

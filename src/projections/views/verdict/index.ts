@@ -19,7 +19,6 @@ import type { ReadonlyCatalog } from '../../../state/registry/catalog/catalog.ts
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 import type { ReadonlyCopies } from '../../../state/registry/sources/copies.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
-import { isOfProduction } from '../../roster/claim-rules.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import { claimsFor, keepsClaim, placeOf, type ReachFacts, reachFor } from '../reach.ts';
 import { removalOf } from '../service-past.ts';
@@ -151,7 +150,7 @@ export class Verdicts {
   #isOnlyNeeded(service: string): boolean {
     const { catalog, copies, rosters } = this.#records;
     if (catalog.has(service) || rosters.of(service).length > 0 || !this.#lost || this.#lost.has(service)) return false;
-    if (rosters.claims.kept.has(service)) return false;
+    if (rosters.keptNames.of(service)) return false;
     for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
     return !this.#calls?.has(service);
   }
@@ -167,8 +166,8 @@ export class Verdicts {
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
     const findings = placed(this.#calls?.get(service), present);
     for (const environment of tallies.keys()) present.add(environment);
-    for (const claimant of rosters.claims.kept.get(service)?.keys() ?? [])
-      if (isPreview(claimant)) present.add(claimant as Environment);
+    for (const { environment } of rosters.keptNames.of(service)?.values() ?? [])
+      if (isPreview(environment)) present.add(environment);
     const verdicts: EnvironmentVerdict[] = [];
     for (const scope of scopesOf(present, tallies)) {
       verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, present, findings }));
@@ -275,7 +274,9 @@ export class Verdicts {
   /** Returns with whom production shares a service. Without an instance, it shares the outage as it did its last instance. */
   #sharedWith(service: string, key: Scope['key'], tallies: Tallies): string | undefined {
     const { rosters, history, sharing } = this.#records;
-    const last = tallies.has(key) ? undefined : rosters.of(service).find(isOfProduction)?.last;
+    const last = tallies.has(key)
+      ? undefined
+      : rosters.of(service).find(({ environment }) => environment === 'production')?.last;
     const removed = last && removalOf(last, history)?.instance.registration;
     return removed ? placeOf(removed, sharing).sharedWith : sharedWith(tallies, key, sharing);
   }

@@ -3,7 +3,7 @@
 import { longStep, type Sliced, slice } from '../../../shared/base/slices.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { RecordedChange } from '../../../shared/model/causes/explanation.ts';
-import { isCrash, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isCrash, isExpiry, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isTakenAsUp, standingOf } from '../../../shared/replicated/conditions.ts';
 import { addressOf } from '../../../shared/replicated/drains/addresses.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
@@ -14,7 +14,7 @@ import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nod
 import type { Registration } from '../../../shared/replicated/records.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
 import { failingCheckOf, kindOfFailingCheck } from '../../roster/failures.ts';
-import { bootedHostsOf, isExpiry, isRemoval } from '../../roster/observations.ts';
+import { bootedHostsOf, isRemoval } from '../../roster/observations.ts';
 import { environmentOf } from './losses.ts';
 import { crashText, listOf, quoted } from './sentences.ts';
 

@@ -1,9 +1,9 @@
-import { readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isLoss, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { fateAfter, isLoss, isRemoval } from '../../roster/observations.ts';
+import { fateAfter, isRemoval } from '../../roster/observations.ts';
 import { graceMs } from '../../roster/roster.ts';
 
 /**

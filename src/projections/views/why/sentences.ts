@@ -2,7 +2,7 @@ import { formatList } from '../../../shared/base/text/formats.ts';
 import { listPhrases, type Phrase, phrase, timeOf, typed } from '../../../shared/base/text/phrases.ts';
 import { shortLine } from '../../../shared/base/text/printable.ts';
 import type { RefusedHeartbeats } from '../../../shared/model/causes/refused-heartbeats.ts';
-import { isCrash, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
+import { isCrash, isExpiry, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
 import { containerStarting, engineCheckIdOf } from '../../../shared/replicated/nodes/engine-check.ts';
@@ -11,7 +11,6 @@ import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted } from '../../../shared/replicated/owners.ts';
 import { hideSecrets, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { failingCheckOf, kindOfFailingCheck } from '../../roster/failures.ts';
-import { isExpiry } from '../../roster/observations.ts';
 import { continuesDrain, isSourceExpiry, type Loss } from './losses.ts';
 
 const maxQuotedCharacters = 200;

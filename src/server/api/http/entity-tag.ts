@@ -30,7 +30,7 @@ const checksumOfReach = memoize(
 
 /**
  * Adds the fields `claims`, `shared_with` and `caller` to the checksum of a query. They decide which instances a caller gets,
- * and differ between callers and over time at the same revision.
+ * and differ between callers at the same revision.
  */
 export function withReach(question: readonly unknown[] | number, records: readonly InstanceRecord[]): number {
   let sum = typeof question === 'number' ? question : checksumOfQuestion(question);

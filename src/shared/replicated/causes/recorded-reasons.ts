@@ -191,9 +191,24 @@ export function isCrashReason(reason: RecordedReason | undefined): reason is Cra
   return reason?.kind === 'killed' || reason?.kind === 'exception' || reason?.kind === 'out-of-memory';
 }
 
+interface Change {
+  readonly type: string;
+  readonly reason?: string | undefined;
+}
+
 /** Returns whether a change is the deregistration of a process that failed. */
-export function isCrash(change: { readonly type: string; readonly reason?: string | undefined } | undefined): boolean {
+export function isCrash(change: Change | undefined): boolean {
   return change?.type === 'deregistered' && isCrashReason(readReason(change.reason));
+}
+
+/** Returns whether a rule has removed a failed instance. A member applies such a rule itself, and a host agent deregisters. */
+export function isExpiry({ type, reason }: Change): boolean {
+  return type === 'expired' || (type === 'deregistered' && readReason(reason)?.kind === 'stayed-critical');
+}
+
+/** Returns whether an instance left the catalog because it crashed or expired. */
+export function isLoss(change: Change): boolean {
+  return isExpiry(change) || isCrash(change);
 }
 
 export function silenceText(node: string): string {

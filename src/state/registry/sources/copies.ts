@@ -125,6 +125,11 @@ export class Copies {
     this.#changes.note({ type: type === 'status' ? 'updated' : type, revision, instance, serviceSize });
   }
 
+  /** Notes a change that concerns the copies of a service, but is the change of none of them. */
+  noteRevision(service: string, revision: number): void {
+    if (this.#listedRevision(service) !== undefined) this.#changes?.noteRevision(service, revision, true);
+  }
+
   storedChanges(): StoredChanges | undefined {
     return this.#changes?.stored();
   }

@@ -3,11 +3,13 @@ import { expect, onTestFinished, test } from 'vitest';
 import { claimsOn } from '../../../src/member/service/claims.ts';
 import { WatchHub } from '../../../src/member/service/watch-hub.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
+import { decodeEvents, encodePage } from '../../../src/projections/history/event-page.ts';
 import type { GroupedWatchQuery, StreamedEvent } from '../../../src/shared/model/queries/grouped-watch.ts';
 import { defaultVisibility } from '../../../src/shared/model/visibility.ts';
 import type { ApplyOutcome } from '../../../src/shared/replicated/machine.ts';
 import type { Visibility, VisibleFilter } from '../../../src/shared/replicated/queries/visible-filter.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
+import { groupOfNameEvent, nameEventOf } from '../../../src/state/registry/name-events.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../../state/registry/sources/source-commands.ts';
@@ -34,7 +36,6 @@ class Watched extends Incidents {
     const outcome = super.apply(...command);
     // The constructor of `Incidents` applies entries before the hub exists.
     for (const event of outcome.events) this.hub?.applied(event);
-    this.hub?.claimsChanged(this.state.rosters.claims.takeChangedServices());
     return outcome;
   }
 
@@ -43,7 +44,7 @@ class Watched extends Incidents {
     this.crash('web/lost');
   }
 
-  endClaim(environment: Environment): void {
+  endName(environment: Environment): void {
     this.apply({ type: 'expect', name: 'web', environment, count: 0 });
   }
 
@@ -69,25 +70,25 @@ async function settled(): Promise<void> {
   for (let turn = 0; turn < 30; turn++) await setImmediate();
 }
 
-const alone = ['compacted', 'current test alone', 'synced'];
-const contested = ['compacted', 'current test production,staging', 'synced'];
-const scopes = [{}, { services: ['web'] }];
+const alone = ['updated test alone'];
+const contested = ['updated test production,staging'];
+const scopes = [{}, { services: ['web'] }, { name: 'we' }];
 
 test.each(scopes)(
-  'a view of %j gets the state once when a claim ends, and a plain watch gets nothing',
+  'a view of %j gets one update when a kept name ends, and a plain watch gets nothing',
   async (scope) => {
     const member = new Watched();
     member.crashIn('production');
     const [view, plain] = [await member.open(scope), await member.open({ ...scope, grouped: false })];
-    member.endClaim('production');
+    member.endName('production');
     expect([await view(), await plain()]).toEqual([alone, []]);
-    member.endClaim('production');
+    member.endName('production');
     member.wait(10);
     expect(await view()).toEqual([]);
   },
 );
 
-test.each(scopes)('a view of %j needs no state if an event carries the claims', async (scope) => {
+test.each(scopes)('a view of %j needs no update if an event carries the claims', async (scope) => {
   const member = new Watched();
   const view = await member.open(scope);
   member.start('web/live');
@@ -102,20 +103,20 @@ test.each(scopes)('a view of %j learns of a claim whose events its filter hides'
   member.start('web/live');
   expect(await view()).toEqual(contested);
   member.start('web/second');
-  member.lapse('web/live');
+  member.stop('web/live');
   expect(await view()).toEqual([]);
-  member.lapse('web/second');
+  member.stop('web/second');
   expect(await view()).toEqual(alone);
 });
 
-test.each(scopes)('a view of %j that resumes gets the state only if it has missed a change', async (scope) => {
+test.each(scopes)('a view of %j that resumes gets an update only if it has missed a change', async (scope) => {
   const member = new Watched();
   const resumed = async (from: number) => (await member.open({ ...scope, tags: ['blue'], from }))();
   const beforeClaim = member.state.position.revision;
   member.crashIn('production');
   const beforeEnd = member.state.position.revision;
   expect([await resumed(beforeClaim), await resumed(beforeEnd)]).toEqual([contested, []]);
-  member.endClaim('production');
+  member.endName('production');
   expect(await resumed(beforeEnd)).toEqual(alone);
   member.start('other');
   expect(await resumed(member.state.position.revision)).toEqual([]);
@@ -129,7 +130,7 @@ test.each(scopes)('a view of %j is not woken by a claim that it cannot see, or w
     await member.open({ ...scope, tags: ['red'], visibility: { named: [preview] } }),
   ];
   member.crashIn(preview);
-  member.endClaim(preview);
+  member.endName(preview);
   views.push(await member.open({ ...scope, from }));
   for (const view of views) expect(await view()).toEqual([]);
 });
@@ -145,26 +146,40 @@ test('the crash of a preview names its claim to a view in which only shared inst
   expect(await view()).toEqual([`deregistered own ${preview}`]);
 });
 
-test('a change of status that changes the claims comes as a record, and not in a group', async () => {
+test('a view that resumes gets no version of an instance before its event', async () => {
   const member = new Watched();
-  for (const id of 'ab') member.start(`web/${id}`);
-  for (const id of 'ab') member.lapse(`web/${id}`);
-  const view = await member.open({});
-  member.heartbeat(...[...member.state.catalog.all()].map(({ leaseId }) => leaseId));
-  expect((await view())[0]).toBe('status a production,staging');
+  member.crashIn('production');
+  const from = member.state.position.revision;
+  member.endName('production');
+  member.lapse('web/test');
+  expect(await (await member.open({ from }))()).toEqual(['status test alone']);
 });
 
-test('only a long poll for records ends with a claim, also if the claim has ended before the poll', async () => {
+test('the history shows no name event, in whichever region it is searched', async () => {
+  const member = new Watched();
+  member.crashIn('production');
+  member.endName('production');
+  const { page } = await member.history.search({ datacenter: '*' });
+  expect(page.changes.map(({ type }) => type)).toEqual(['deregistered', 'registered', 'registered']);
+});
+
+test('a name event is read from a stored page as it was written', () => {
+  const group = { service: 'web', environment: preview, region: 'us' } as const;
+  const stored = decodeEvents(encodePage([nameEventOf(group, 7, 1_000), nameEventOf({ service: 'db' }, 8, 1_000)]));
+  expect(stored.map(groupOfNameEvent)).toEqual([group, { service: 'db' }]);
+});
+
+test('only a long poll for records ends with a kept name, also if the name has ended before the poll', async () => {
   const member = new Watched();
   member.crashIn('production');
   const end = new AbortController();
   onTestFinished(() => end.abort());
   const ended: string[] = [];
   const after = member.state.position.revision;
-  function poll(name: string, awaitsClaims: boolean): Promise<void> {
+  function poll(name: string, followsNames: boolean): Promise<void> {
     const polling = member.watching.longPoll(
       { services: ['web'] },
-      { after, waitMs: 60_000, signal: end.signal, awaitsClaims },
+      { after, waitMs: 60_000, signal: end.signal, followsNames },
       {},
     );
     void polling.then(() => ended.push(name));
@@ -172,11 +187,8 @@ test('only a long poll for records ends with a claim, also if the claim has ende
   }
   await poll('records', true);
   await poll('history', false);
-  member.endClaim('production');
+  member.endName('production');
   await settled();
-  // This poll must wait, because its response would have the same revision, and its client would repeat it at once.
-  await poll('repeated', true);
-  member.start('other');
   await poll('late', true);
   expect(ended).toEqual(['records', 'late']);
 });

@@ -2,7 +2,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { Observers } from '../../../src/member/observers.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
-import { lapseMs } from '../../../src/projections/roster/roster.ts';
 import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';
 import { defaultVisibility } from '../../../src/shared/model/visibility.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
@@ -41,15 +40,8 @@ async function afterCrashIn(environment: Environment) {
 
 type Running = Awaited<ReturnType<typeof afterCrashIn>>;
 
-const ends = {
-  'expect 0': ({ registry }: Running, environment: Environment) =>
-    registry.expect({ name: 'web', environment, count: 0 }),
-  'its hour': ({ clock }: Running) => {
-    const wallMs = clock.wallMs.bind(clock);
-    vi.spyOn(clock, 'wallMs').mockImplementation(() => wallMs() + lapseMs + 1_000);
-    return clock.advance(1_500);
-  },
-};
+const end = ({ registry }: Running, environment: Environment) =>
+  registry.expect({ name: 'web', environment, count: 0 });
 
 const idsIn = (entries: readonly { Service: { Meta: { environment: string } } }[]) =>
   entries.map(({ Service }) => Service.Meta.environment);
@@ -57,8 +49,8 @@ const idsIn = (entries: readonly { Service: { Meta: { environment: string } } }[
 describe.each([
   ['production', '', ''],
   [preview, `${preview}.or-base.`, `tag=${preview}.or-base`],
-] as const)('the claim of %s', (environment, labels, tag) => {
-  test.each(Object.entries(ends))('ends by %s for DNS, xDS, a blocking query and a view', async (_, end) => {
+] as const)('the kept name of %s', (environment, labels, tag) => {
+  test('ends for DNS, xDS, a blocking query and a view', async () => {
     const running = await afterCrashIn(environment);
     const { member, url, dns, get } = running;
     const name = `${labels}web`;
@@ -86,7 +78,7 @@ describe.each([
 });
 
 test.each(['services/web/instances?', 'services?name=web&'])(
-  'the end of a claim ends a long poll of %s, and changes its ETag',
+  'the end of a kept name ends a long poll of %s, and changes its ETag',
   async (path) => {
     const running = await afterCrashIn('production');
     const { headers, body } = await running.get(path);
@@ -94,21 +86,13 @@ test.each(['services/web/instances?', 'services?name=web&'])(
     const { revision } = await running.registry.list({});
     const polled = running.get(`${path}index=${revision}&wait=60s`, { 'if-none-match': headers.etag });
     await running.untilPolling();
-    await ends['expect 0'](running, 'production');
+    await end(running, 'production');
     expect((await polled).status).toBe(200);
     expect((await polled).body).toEqual([{ ...body[0], claims: undefined }]);
   },
 );
 
-test("the end of a preview's claim changes no index of a lookup that does not name the preview", async () => {
-  const { registry, get } = await afterCrashIn(preview);
-  const indexOf = async () => (await get('health/service/web')).headers['x-consul-index'];
-  const before = await indexOf();
-  await registry.expect({ name: 'web', environment: preview, count: 0 });
-  expect(await indexOf()).toBe(before);
-});
-
-test("only a token for the preview ends the preview's claim, and it may do so twice", async () => {
+test("only a token for the preview ends the preview's kept name, and it may do so twice", async () => {
   const { registry, dns } = await afterCrashIn(preview);
   const ending = { name: 'web', environment: preview, count: 0 };
   for (const environments of [['staging'], ['pr-13-on-staging']])
@@ -145,13 +129,13 @@ describe('beside a peer region', () => {
     const running = await withPeer('staging');
     expect(await lookUp(running, region)).toEqual([[], expect.any(String)]);
     expect((await running.get(`services/web?datacenter=${region}`)).status).toBe(404);
-    await ends['expect 0'](running, 'production');
+    await end(running, 'production');
     expect(await lookUp(running, region)).toEqual([['staging'], ['10.0.0.2']]);
   });
 
   test('a blocking query for the peer region ends when production begins to claim the service here', async () => {
     const running = await withPeer('staging');
-    await ends['expect 0'](running, 'production');
+    await end(running, 'production');
     const index = Number((await running.get('health/service/web?dc=us')).headers['x-consul-index']);
     const blocked = running.get(`health/service/web?dc=us&index=${index}&wait=60s`);
     await running.untilPolling();
@@ -204,12 +188,12 @@ test('all members have the same claims and the same growing index, also after a 
   await expectEverywhere('staging');
 });
 
-test('a snapshot that ends a claim without a new revision wakes a subscriber of xDS and a view', async () => {
+test('a snapshot that ends a kept name wakes a subscriber of xDS and a view', async () => {
   const cluster = new MemoryCluster({ snapshotEveryEntries: 2, keepEntries: 0 });
   await cluster.start();
-  const end = new AbortController();
+  const stop = new AbortController();
   onTestFinished(() => {
-    end.abort();
+    stop.abort();
     return cluster.stop();
   });
   const leader = await cluster.leader();
@@ -218,7 +202,7 @@ test('a snapshot that ends a claim without a new revision wakes a subscriber of 
   for (const each of ['staging', 'production'] as const) await registry.register(instanceIn(each, { permanent: true }));
   await registry.deregister({ ...crash, id: 'production' });
   const { revision } = await behind.list({});
-  const options = { signal: end.signal, consistency: 'stale' } as const;
+  const options = { signal: stop.signal, consistency: 'stale' } as const;
   const changed = vi.fn();
   (await behind.compat.follow({ agent: 'test', changed, failed() {} }, options)).follow(new Set(['web']));
   const seen: unknown[] = [];
@@ -236,5 +220,59 @@ test('a snapshot that ends a claim without a new revision wakes a subscriber of 
   await expect.poll(() => seen).toEqual([['production', 'staging'], undefined]);
   await expect.poll(() => changed).toHaveBeenCalledWith('web');
   expect(restored).toHaveBeenCalled();
-  expect((await behind.list({})).revision).toBe(revision);
+  expect((await behind.list({})).revision).toBe(revision + 1);
+});
+
+test('the leader gives its kept names to all members when the level rises, also beside other writes', async () => {
+  const cluster = new MemoryCluster({ featureLevel: 16 });
+  await cluster.start();
+  onTestFinished(() => cluster.stop());
+  await cluster.leader();
+  const names: string[] = [];
+  async function crashOne(): Promise<void> {
+    const [{ registry }, name] = [cluster.member('a'), `web-${names.length}`];
+    names.push(name);
+    for (const each of ['staging', 'production'] as const)
+      await registry.register(instanceIn(each, { name, permanent: true }));
+    await registry.deregister({ ...crash, name, id: 'production' });
+  }
+  await crashOne();
+  for (const id of ids) {
+    await cluster.stop(id);
+    cluster.settingsOf.set(id, { featureLevel: undefined });
+    await cluster.start(id);
+  }
+  const crashUntilRaised = async () => {
+    while (ids.some((id) => cluster.member(id).featureLevel === 16)) await crashOne();
+  };
+  await Promise.all([crashUntilRaised(), crashUntilRaised(), crashUntilRaised()]);
+  for (const id of ids) {
+    const lookups = names.map((name) => cluster.member(id).registry.getInstances(name, {}));
+    const claims = (await Promise.all(lookups)).map(({ value }) => value[0]?.claims?.join());
+    expect(claims).toEqual(names.map(() => 'production,staging'));
+  }
+});
+
+test('members with other default environments name other visibilities, so that a client reads the state again', async () => {
+  const cluster = new MemoryCluster({ defaultEnvironment: 'all' });
+  await cluster.start();
+  const stop = new AbortController();
+  onTestFinished(() => {
+    stop.abort();
+    return cluster.stop();
+  });
+  await cluster.leader();
+  await cluster.stop('b');
+  cluster.settingsOf.set('b', { defaultEnvironment: undefined });
+  await cluster.start('b');
+  async function marksAt(id: string): Promise<unknown[]> {
+    const { registry } = cluster.member(id);
+    const { visibility } = await registry.list({});
+    for await (const event of registry.watch({ initial: true, grouped: true }, { signal: stop.signal }))
+      if (event.type === 'synced') return [visibility, event.visibility];
+    return [];
+  }
+  const [a, b, c] = await Promise.all(ids.map(marksAt));
+  expect([a, b, c]).toEqual([[a?.[0], a?.[0]], [undefined, undefined], a]);
+  expect(a?.[0]).toBeDefined();
 });
