@@ -7,7 +7,8 @@ import { andThen, type Eventually } from '../../shared/base/eventually.ts';
 import type { ServiceLookup } from '../../shared/model/gateway.ts';
 import { nearestRecords } from '../../shared/model/regions/nearest.ts';
 import { boundaryTextOfRecords } from '../../shared/model/selector/boundary-text.ts';
-import { namesPlace } from '../../shared/model/selector/named-places.ts';
+import { callerOfRecords } from '../../shared/model/selector/caller.ts';
+import { namesPlaceFor } from '../../shared/model/selector/named-places.ts';
 import { reachedRecords } from '../../shared/model/selector/reach.ts';
 import type { ReadResponse } from '../../shared/model/service.ts';
 import { allDatacenters, nearestDatacenter } from '../../shared/replicated/datacenters.ts';
@@ -32,7 +33,8 @@ export function findReached(
 ): Eventually<ReachedInstances> {
   const { name, filter } = lookup;
   return andThen(reader.run(operations.instances, lookup, freshness), (found): Eventually<ReachedInstances> => {
-    if (!found.value.some(needsChoice) || namesPlace(filter)) return { found, reached: found.value };
+    if (!found.value.some(needsChoice) || namesPlaceFor(callerOfRecords(found.value, 'plain'), filter))
+      return { found, reached: found.value };
     if (filter.datacenter !== nearestDatacenter) return { found, reached: reachedRecords(found.value, 'plain') };
     // The nearest region may have only the instances of another environment, so the environment is chosen first.
     const everywhere = { name, filter: { ...filter, datacenter: allDatacenters } };

@@ -13,8 +13,9 @@ export async function startRelayed(environment?: HostEnvironment, flags: Record<
   const path = { isCut: false, url: real.url };
   const relay = await scriptedMember((incoming, response) => {
     if (path.isCut) return void response.destroy();
-    const ofHost = incoming.headers['x-manifest-environment'];
-    const headers = ofHost ? { 'x-manifest-environment': ofHost } : {};
+    const headers = Object.fromEntries(
+      Object.entries(incoming.headers).filter(([name]) => name.endsWith('-environment')),
+    );
     const sent = request(path.url + incoming.url, { agent: false, headers }, (reply) =>
       reply.pipe(response.writeHead(reply.statusCode ?? 0, reply.headers)),
     );

@@ -3,7 +3,7 @@
 import { formatList } from '../../base/text/formats.ts';
 import { isPreview } from '../../replicated/environment-names.ts';
 import type { InstanceRecord } from '../../replicated/records.ts';
-import { type Caller, effectiveCaller, environmentOfCaller, kindOfCaller } from './caller.ts';
+import { type Caller, callerOfRecords, environmentOfCaller, kindOfCaller } from './caller.ts';
 import { sharedKey, stepsOf } from './reach.ts';
 
 /** A service can run in a hundred previews. */
@@ -62,7 +62,7 @@ export function boundaryTextOfRecords(records: readonly InstanceRecord[], own: C
   if (!first) return undefined;
   return boundaryText({
     service: first.name,
-    caller: effectiveCaller(own, records.find(({ caller }) => caller)?.caller),
+    caller: callerOfRecords(records, own),
     environments: records.map(({ metadata }) => metadata.environment),
     claims: records.find(({ claims }) => claims)?.claims,
   });

@@ -59,13 +59,14 @@ test.each([
   expectInEachRoute(service, ids, host ? { 'x-manifest-environment': host } : {}),
 );
 
-test('an editor first tries the environment of its token', async () => {
+test('an editor stays in the environment of its token', async () => {
   const headers = bearer(await apis.secured.create('of-staging', { write: ['*'], environments: ['staging'] }));
   await expectInEachRoute('web', ['stage'], headers);
-  await expectInEachRoute('db', ['live'], headers);
+  await expectInEachRoute('db', [], headers);
+  await expectInEachRoute('mail', ['shared'], headers);
 });
 
-test('staging is not listed while production drains or is down, until its claim ends', async () => {
+test('staging is not listed while production drains or is down, until it releases the name', async () => {
   await register('billing', 'stage', 'staging');
   await register('billing', 'live', 'production');
   await apis.registry.setMaintenance({ name: 'billing', id: 'live', draining: true });

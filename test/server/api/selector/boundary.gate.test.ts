@@ -101,14 +101,16 @@ test.each([
   expectEverywhere(service, on(environment), numbers),
 );
 
-test("a token's further environment comes before that of the host, and its standard one after", async () => {
+test('a token holds its caller in its environment, whatever that of the host is', async () => {
   const tokenFor = async (environment: string) =>
     bearer(await apis.secured.create(`in-${environment}`, { write: ['*'], environments: [environment] }));
   const [ofPreview, ofStaging] = [await tokenFor(preview), await tokenFor('staging')];
   await expectEverywhere('web', { ...ofPreview, ...on('production') }, [4]);
   await expectEverywhere('web', ofStaging, [3]);
-  await expectEverywhere('db', ofStaging, [5]);
-  await expectEverywhere('web', { ...ofStaging, ...on('production') }, [1, 2]);
+  await expectEverywhere('db', ofStaging, []);
+  await expectEverywhere('mail', ofStaging, [6]);
+  await expectEverywhere('web', { ...ofStaging, ...on('production') }, [3]);
+  await expectEverywhere('tool', await tokenFor('production'), []);
 });
 
 test('the header does not widen what a token may read, and a refusal names nothing that the token cannot see', async () => {
@@ -224,6 +226,18 @@ test('a filter does not fall through to another environment', async () => {
       },
     });
   expect(await numbersAt(apis.url, 'health/service/cart?tag=blue')).toEqual([]);
+});
+
+test('a tag that only may mean an environment leads no caller out of its own', async () => {
+  for (const row of [
+    [23, 'probe', 'production', { tags: ['test', 'production'] }],
+    [24, 'probe', 'staging', { tags: ['test'] }],
+  ] as const)
+    await apis.registry.register({ ...instanceOf(row), permanent: true });
+  for (const path of ['services/probe', 'health/service/probe']) {
+    expect(await numbersAt(apis.url, `${path}?tag=test`, on('staging')), path).toEqual([24]);
+    expect(await numbersAt(apis.url, `${path}?tag=production`, on('staging')), path).toEqual([23]);
+  }
 });
 
 test('the nearest region is chosen among the instances that the caller reaches', async () => {
