@@ -51,6 +51,7 @@ test.each([
 
 /** These files outside the state machine replay old logs, or read the data of a cluster that is not raised yet. */
 const readOldData = [
+  'cli/cluster/upgrade-checks.ts',
   'member/start-up.ts',
   'projections/history/history.ts',
   'projections/roster/projected-state.ts',

@@ -19,6 +19,8 @@ export interface DoctorCheck {
   readonly check: string;
   readonly result: 'ok' | 'warning' | 'problem';
   readonly details: string;
+  /** All services that the finding is about. The details may name only the first of them. */
+  readonly services?: readonly string[];
 }
 
 type Verdict = readonly [DoctorCheck['result'], details: string];

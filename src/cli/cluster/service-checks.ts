@@ -7,6 +7,7 @@ import type { StatusView } from './member-views.ts';
 import { metaChecks } from './meta-checks.ts';
 import { nameChecks } from './name-checks.ts';
 import { secretChecks } from './secret-checks.ts';
+import { upgradeChecks } from './upgrade-checks.ts';
 
 /**
  * Returns the findings of `doctor` about the registered services.
@@ -19,6 +20,7 @@ export async function checkServices(asked: StatusView, api: ConsulApi, limitMs: 
     ...(await nameChecks(api)),
     ...(await secretChecks(asked)),
     ...(await findNotChecked(asked)),
+    ...(await upgradeChecks(asked, api)),
   ];
 }
 

@@ -33,7 +33,8 @@ export function addDoctorCommand(program: CommandWithHelp, io: CommandIo): void 
   addConnectionOptions(program.command('doctor'))
     .description(
       'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +
-        'connections to the others. Also checks the leader, the versions, whether DNS and TLS settings differ, and how many failures the cluster tolerates.',
+        'connections to the others. Also checks the leader, the versions, whether DNS and TLS settings differ, and how many failures the cluster tolerates. ' +
+        'Before an upgrade, it lists the services whose callers will get other instances.',
     )
     .option('--bundle <FILE>', 'also write all responses to a JSON file for a bug report')
     .addExamples(`
