@@ -177,13 +177,13 @@ testEach('a whole %s installation is upgraded under load', { timeout: 900_000 },
 
   // The upgrade begins here.
   await site.command('old', ['snapshot', 'save', 'backup.snapshot']);
+  await interrupt('preview', () => site.restartGateway('new'));
   await restartMembers(['a', 'b']);
   await expectWorking('mixed-members');
   await restartMembers(['c']);
   await untilLevel(site, latestLevel);
   await expectWorking('new-members');
 
-  await interrupt('preview', () => site.restartGateway('new'));
   await restartSyncs(site, 'new');
   await interrupt('production', () => site.restartAgent('production', 'new'));
   await interrupt('staging', () => site.restartAgent('staging', 'new'));

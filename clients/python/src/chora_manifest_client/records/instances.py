@@ -106,8 +106,8 @@ class ServiceRecord(TypedDict):
     presumed: NotRequired[str]
     #: The name in Consul's API in lower case, such as `pay_api`. Absent unless that differs from `name`.
     consul_name: NotRequired[str]
-    #: The environments that claim this service. Absent unless another environment than that of the instance does.
-    #: claims, shared_with and caller can change without a new revision.
+    #: The environments that have this service or keep its name. Absent unless another environment than that of the
+    #: instance does. claims, shared_with and caller can change while the revision of the record stays.
     claims: NotRequired[list[str]]
     #: With whom the members share this instance, which has no environment: `all` or `development`. Otherwise absent.
     shared_with: NotRequired[str]

@@ -136,7 +136,7 @@ export const expectInstances = {
   prefixes: ['/v1'],
   summary: 'State how many instances should serve',
   description:
-    'Sets the usual number of instances of a service in one environment, which ends the alarm for instances beyond that number. The count 0 retires the service, and ends the claim that production or a preview keeps after an outage. A preview accepts only the count 0. No instance changes. The caller needs the right to write the service in that environment.',
+    'Sets the usual number of instances of a service in one environment, which ends the alarm for instances beyond that number. The count 0 retires the service, and releases the name that production or a preview keeps after an outage. A preview accepts only the count 0. No instance changes. The caller needs the right to write the service in that environment.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Expectation', required: true, example: { count: 2 } },
   responses: { 200: { description: 'The number is set.', content: json('ExpectationResult') } },
