@@ -45,7 +45,7 @@ export class Run {
     this.#dueMs = this.#facilities.monotonicMs() + durationMs;
   }
 
-  /** Tries to take the turn, and then renews the drain until `end` or `abandon`. */
+  /** Tries to take the turn, and then renews the drain until `end`, `release` or `abandon`. */
   async begin<Result>(write: Write<Result>, stayUpMs: number): Promise<Result> {
     this.#stopRenewing();
     const result = await this.#send(write, true, {
@@ -89,6 +89,14 @@ export class Run {
     if (step === 'cancel') this.#cancellations++;
     this.#stopRenewing();
     return result;
+  }
+
+  /**
+   * Ends a run that has succeeded, and leaves its remaining drains to the proof of the boot. Unlike an abandoned drain, they
+   * give the next run no turn.
+   */
+  release(): void {
+    this.#stopRenewing();
   }
 
   /**
