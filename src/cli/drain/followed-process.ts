@@ -115,6 +115,7 @@ export class FollowedProcess {
     const own = listed();
     if (own && isGuarded(own)) this.#keep(own, instances);
     else if (former) {
+      if (await this.#hasHadPeer(former, instances)) this.#site = 'shared';
       this.#follow(former, instances);
       this.#followOtherId(instances);
       this.#followWorker(instances);
@@ -152,6 +153,14 @@ export class FollowedProcess {
     this.#latest = own;
     if (hasPeerAtAddress(own, apartFrom(own, others)) || (!needsHeartbeats(own) && successorOf(own, others)))
       this.#site = 'shared';
+  }
+
+  /** A peer that has just restarted looks like a successor until the next heartbeat, but the earlier lives of both overlap. */
+  async #hasHadPeer(former: InstanceRecord, listed: readonly InstanceRecord[]): Promise<boolean> {
+    if (this.#site !== 'maybe-shared' || !needsHeartbeats(former) || !successorOf(former, listed)) return false;
+    const removals = await removalsOf(this.#context.client, former.name, this.#context.stopped);
+    const lives = [former, ...listed, ...removals.map(recordOf)].filter((each) => isAtSiteOf(former, each));
+    return lives.some((each) => each.id === former.id && sharesAddress(each, apartFrom(each, lives)));
   }
 
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
