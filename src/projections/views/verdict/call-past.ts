@@ -73,6 +73,14 @@ export class CallPast {
     return following.reduce((first, each) => Math.min(first, each.firstFailureMs), sinceMs);
   }
 
+  /** Returns the beginnings of the failures before a time after which the callers have only paused, and have seen no call work. */
+  listBeginningsBefore(sinceMs: number): number[] {
+    const answeredMs = this.periods('answers').reduce((latest, { atMs }) => Math.max(latest, atMs), 0);
+    return this.periods('service')
+      .filter(({ atMs }) => answeredMs < atMs && atMs < sinceMs)
+      .map(({ firstFailureMs }) => firstFailureMs);
+  }
+
   /** Returns since when the site of an instance has failed each of its present callers at the present rate. */
   *findingSteadyMs(id: string): Sliced<number | undefined> {
     const periods = this.periods('steady');

@@ -29,23 +29,25 @@ export class CallTrail {
 
   /**
    * Returns the failing calls of a service, apart from those at instances that other callers report to work. Failures that
-   * have spread to further instances come a second time, with that later beginning.
+   * have spread to further instances come a second time, with that later beginning. Failures that a pause of the caller
+   * has interrupted also come with their earlier beginnings.
    */
   *findingLinks(service: string, environment: Environment | undefined): Sliced<FailingLink[]> {
     const covers: Covers = (each) => isSame(each, environment);
     const links = yield* findingFailingLinks({ ...this.#records, findings: this.findings, covers }, service);
     const failing = links.filter(({ called }) => this.findings.get(called)?.some(({ role }) => role === 'fails'));
-    const spread: FailingLink[] = [];
+    const repeated: FailingLink[] = [];
     for (const link of failing) {
-      const sinceMs = yield* this.#findingSpreadMs(link);
-      if (sinceMs > link.sinceMs + currentMs) spread.push({ ...link, sinceMs });
+      const past = new CallPast(this.#records, link.called, link.callReports);
+      const spreadMs = yield* this.#findingSpreadMs(link, past);
+      if (spreadMs > link.sinceMs + currentMs) repeated.push({ ...link, sinceMs: spreadMs });
+      for (const sinceMs of past.listBeginningsBefore(link.sinceMs)) repeated.push({ ...link, sinceMs });
     }
-    return [...failing, ...spread];
+    return [...failing, ...repeated];
   }
 
   /** Callers go around one bad instance. So their own trouble begins when the failures spread to its last sibling. */
-  *#findingSpreadMs({ called, callReports, sinceMs }: FailingLink): Sliced<number> {
-    const past = new CallPast(this.#records, called, callReports);
+  *#findingSpreadMs({ callReports, sinceMs }: FailingLink, past: CallPast): Sliced<number> {
     let spreadMs = sinceMs;
     for (const id of atMost(new Set(callReports.map((each) => each.id)), maxNames))
       spreadMs = Math.max(spreadMs, (yield* past.findingSteadyMs(id)) ?? 0);

@@ -39,7 +39,7 @@ export async function findCausesOfCalls(
   let chain = await searchFrom(sinceMs);
   // One instance can have failed for long before the failures spread to its siblings, with a cause of their own.
   const old = steady.filter(({ instance }) => (listedOf(instance)?.registeredAtMs ?? sinceMs) < sinceMs);
-  const spreadMs = Math.max(sinceMs, ...old.map((each) => Date.parse(each.since)));
+  const spreadMs = Math.max(sinceMs, ...old.map((each) => onsetMsOf(each.instance, Date.parse(each.since), callReports)));
   if (chain.length === 0 && spreadMs > sinceMs) chain = await searchFrom(spreadMs);
   // Nothing that happened after the beginning is a suspect for it.
   const release = own
@@ -53,6 +53,12 @@ export async function findCausesOfCalls(
   const failing = [...instances.flatMap((id) => listedOf(id) ?? []), ...unexplained.map(({ instance }) => instance)];
   const isLikely = failing.every(hasVersion) && !survivors.some(hasVersion);
   return { service, earliestMs: sinceMs, chain, earlier: search.earlier, release: isLikely ? release : undefined };
+}
+
+/** The first report also counts the calls before the failures, so a higher share in the second one shows no new trouble. */
+function onsetMsOf(id: string, steadyMs: number, callReports: readonly StoredCallReport[]): number {
+  const firstMs = callReports.reduce((ms, each) => (each.id === id ? Math.min(ms, each.firstFailureMs) : ms), steadyMs);
+  return steadyMs - firstMs <= reportEveryMs ? firstMs : steadyMs;
 }
 
 /** A problem of one node says nothing about the calls that fail on other nodes. */
