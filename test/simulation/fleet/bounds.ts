@@ -151,3 +151,9 @@ export function standingOf(truth: Truth, place: Place): Standing {
     return 'out';
   return isOnly(truth.nowMs) ? 'serves' : 'changing';
 }
+
+/** Returns whether a process has started behind a cut that still lasts, and its predecessor had deregistered before that cut. */
+export function hasStartedUnheard(place: Place): boolean {
+  const cutMs = place.unbrokenSinceMs(['cut']);
+  return !place.service.isHosted && place.since(cutMs, ['stopped']).some(({ fromMs }) => fromMs < cutMs);
+}

@@ -1,6 +1,6 @@
 /** Promise 3: planned work keeps the minimum. */
 
-import { checkPace, isKnown, tracesAt } from '../bounds.ts';
+import { checkPace, hasStartedUnheard, isKnown, tracesAt } from '../bounds.ts';
 import type { Fleet } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Stop } from '../operators.ts';
@@ -108,10 +108,4 @@ export class MinimumKept {
     const isUnplanned = diedMs > this.#guardedStopMs(place, isReboot);
     return place.firstAnswerMs <= diedMs && isUnplanned && !isKnown(this.#fleet.truth, place, deaths);
   }
-}
-
-/** Returns whether a process has started behind a cut that still lasts, and its predecessor had deregistered before that cut. */
-function hasStartedUnheard(place: Place): boolean {
-  const cutMs = place.unbrokenSinceMs(['cut']);
-  return !place.service.isHosted && place.since(cutMs, ['stopped']).some(({ fromMs }) => fromMs < cutMs);
 }

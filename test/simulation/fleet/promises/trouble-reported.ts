@@ -1,7 +1,7 @@
 /** Promise 4: every loss is stated, and a failure raises an alarm. */
 
 import type { Alert } from '../alerts.ts';
-import { checkPace, hasBefallen, isKnown, reconnectMs, tracesAt } from '../bounds.ts';
+import { checkPace, hasBefallen, hasStartedUnheard, isKnown, reconnectMs, tracesAt } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
@@ -139,8 +139,9 @@ export class TroubleReported {
     );
   }
 
-  /** Returns whether the process has stopped cleanly, and no successor has been ready since, so that none has registered. */
+  /** Returns whether the process has stopped cleanly, and no successor has been able to register since. */
   #isUnannounced(place: Place): boolean {
+    if (hasStartedUnheard(place)) return true;
     const { health } = this.#service;
     if (health !== 'heartbeats' || place.installed.at(-1)?.program.isWrapped) return false;
     const outMs = place.unbrokenSinceMs(deaths);

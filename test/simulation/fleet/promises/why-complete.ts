@@ -199,6 +199,9 @@ function wordsOf(sentence: string): Words[] {
   // The overview reads fewer events than `why`, and then states only a lower bound of the failures.
   const [, reason, bound] = /^(.*), (?:after )?at least (\d+) (?:times|such failure)/.exec(sentence) ?? [];
   if (reason) return [hasCountOfAtLeast(reason, Number(bound))];
+  // Without the event of a crash, the overview states only what the roster has kept of it.
+  const [, label, how = ''] = /^Earlier, instance (.*?) crashed(?: \((.*)\))?$/.exec(sentence) ?? [];
+  if (label) return [new RegExp(`(${nameOrMore(label).source})((?!\\. ).)* crashed`), how];
   const isNone = /^(0 instances are|its only instance is not) serving$/.test(sentence);
   return [isNone ? /^(?![^.]*: [1-9][^.]* serving\.)/ : sentence];
 }
