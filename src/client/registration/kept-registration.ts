@@ -45,6 +45,8 @@ type Body = RegistrationBody & { readonly id: string };
 export interface Keeping {
   readonly calls: RegistryCalls;
   renew(target: HeartbeatTarget, timeoutMs: number): Promise<void>;
+  /** Tells the client that an update has set or removed the environment of the instance. */
+  relabelled(record: InstanceRecord): void;
   /** Tells the client that this registration sends no more heartbeats. */
   ended(kept: KeptRegistration): void;
 }
@@ -223,6 +225,7 @@ export class KeptRegistration implements AsyncDisposable {
       if (record.lease_id !== this.leaseId) return record;
       this.#body = updatedBody(this.#body, update, jsonCopy(record));
       this.#updatedIn ??= clusterChanges;
+      if (given.metadata?.environment !== undefined) this.#keeping.relabelled(record);
       // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
       this.#unconfirmed = null;
       return record;

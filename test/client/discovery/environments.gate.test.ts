@@ -157,6 +157,9 @@ describe.for(protocols)('over %s', (protocol) => {
       expect(await reached(client)).toEqual(['staging']);
       await client.update({ name: 'shop', id: 'a', metadata: { environment: 'development' } });
       expect(await reached(client)).toEqual(['development']);
+      const kept = await client.keepRegistered(shopIn('development'));
+      await kept.update({ metadata: { environment: 'staging' } });
+      expect(await reached(client)).toEqual(['staging']);
     });
 
     test('the registrations at one registry do not count at another', async () => {
@@ -172,7 +175,7 @@ describe.for(protocols)('over %s', (protocol) => {
       await registry.setRegion('us', [shared]);
       const client = connect({ environment: 'staging' });
       const filter = { source: (await client.list({ datacenter: 'us' }))[0]?.source, tags: ['canary'] };
-      const view = await client.follow({ ...filter, services: ['web'] }).ready();
+      const view = await client.follow(filter).ready();
       expect([await reached(client, filter), idsOf(view.get('web'))]).toEqual([['us-p'], ['us-p']]);
       await registry.setRegion('us', [shared, { ...web, id: 's', metadata: { environment: 'staging' } }]);
       expect([await reached(client, filter), await client.list(filter)]).toEqual([[], []]);
