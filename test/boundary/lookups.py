@@ -1,4 +1,7 @@
-"""Answers each line of JSON, which names a caller and a question, with the records that the caller gets of `web`."""
+"""Answers each line of JSON, which names a caller and a question, with the records that the caller gets of `web`.
+
+A line with the key `registers` makes that registration instead.
+"""
 
 import json
 import sys
@@ -9,6 +12,10 @@ callers: dict[str, tuple[ManifestClient, CachedRegistry]] = {}
 
 for line in sys.stdin:
     asked = json.loads(line)
+    if "registers" in asked:
+        ManifestClient(discover=False, timeout=60, **asked["settings"]).register(**asked["registers"])
+        print("[]", flush=True)
+        continue
     key = json.dumps(asked["settings"])
     if key not in callers:
         created = ManifestClient(discover=False, timeout=60, **asked["settings"])

@@ -1,149 +1,109 @@
 /**
- * States who reaches which instances of one service. It follows the tables of docs/environments-reference.md, and imports
- * nothing from the product, so that it can contradict the product.
+ * States who reaches which instances of one service. It imports nothing from the product, so that it can contradict the product.
+ *
+ * 1. An instance without a label is production's, whatever its health.
+ * 2. A caller with an environment stays in it. A preview then tries its base. If these lack the service, the caller gets only
+ *    shared instances.
+ * 3. A caller without an environment gets production if production has the service or keeps its name, and otherwise staging
+ *    and development.
+ * 4. Production keeps a name when an instance leaves that was listed for an hour, or that has the label `production` while
+ *    staging or development has the service. It keeps the name until `expect NAME 0`, or until no environment has had the
+ *    service for seven days. A preview keeps a name for an hour after its last instance has crashed or expired.
  */
 
 export const minuteMs = 60_000;
 export const hourMs: number = 60 * minuteMs;
-const weekMs = 7 * 24 * hourMs;
+export const dayMs: number = 24 * hourMs;
 
 export interface Instance {
   /** The instance has the address `10.0.0.N`. */
   readonly number: number;
-  readonly environment: string | undefined;
+  label: string | undefined;
   /** Its metadata has `manifest_shared: true`. */
-  readonly isMarked?: boolean;
+  readonly isMarked: boolean;
+  readonly listedSinceMs: number;
   isDrained?: boolean;
   isSilent?: boolean;
   /** The instance has not reported since the registry restarted. */
   isPresumed?: boolean;
 }
 
-/** Each field is an environment. */
+/** Each field is an environment. The first one that is set decides. */
 export interface Caller {
-  /** The option of a client. */
+  /** The caller names this environment in a label or a filter of its lookup. */
+  readonly named?: string;
+  /** The option of a client, or the header `X-Manifest-Own-Environment`. */
   readonly setting?: string;
-  /** The only environment of the caller's token. */
+  /** The label in the registration of the caller's process. */
+  readonly label?: string;
+  /** The only environment that the caller's token may write. */
   readonly token?: string;
   /** `MANIFEST_ENVIRONMENT` of the caller's host agent. */
   readonly host?: string;
-  /** The caller names this environment in a label or a filter. */
-  readonly named?: string;
 }
 
-const rivals = ['staging', 'development'];
 const baseOf = (environment: string): string | undefined => environment.split('-on-')[1];
-const homeOf = ({ environment }: Instance): string => environment ?? 'production';
+
+/** This is rule 1. */
+const homeOf = ({ label }: Instance): string => label ?? 'production';
 
 export class ServiceModel {
   readonly instances: Instance[] = [];
   #nowMs = 0;
-  /** Since when each environment has had a healthy instance without a gap, drained or not. */
-  readonly #runsSinceMs = new Map<string, number>();
-  /** Since when each environment has had a healthy instance that is not drained. */
-  readonly #servesSinceMs = new Map<string, number>();
-  /** When the last instance of each environment has left. */
-  readonly #leftMs = new Map<string, number>();
-  /** These environments have served for an hour, so they are remembered for a week. */
-  readonly #longRunning = new Set<string>();
-  readonly #keptClaims = new Set<string>();
+  #started = 0;
+  #lastDepartureMs = 0;
+  /** The environments that keep the name, each with the time of the departure that caused it. */
+  readonly #keptSinceMs = new Map<string, number>();
 
-  /** Returns the instances that a caller reaches, whatever their health is. */
-  reachedBy({ setting, token, host, named }: Caller): Instance[] {
-    if (named) return this.#labelled(named);
-    if (setting === 'production' && this.#labelled(setting).length > 0) return this.#labelled(setting);
-    const preferred = token && rivals.includes(token) ? token : undefined;
-    const own = setting ?? (preferred ? undefined : token) ?? host;
-    const ofProduction = this.#of('production');
-    if (own === 'production') return ofProduction;
-    const claimant = (own ? [own, baseOf(own)] : [preferred]).find((each) => each && this.#claims(each));
-    if (claimant) return this.#labelled(claimant);
-    if (own) return ofProduction.filter(({ isMarked }) => isMarked);
-    if (this.#claims('production')) return ofProduction;
-    return [...ofProduction, ...rivals.flatMap((each) => this.#of(each))];
+  /** Returns the instances that a caller reaches, whatever their health is. These are rules 2 and 3. */
+  reachedBy({ named, setting, label, token, host }: Caller): Instance[] {
+    if (named) return this.instances.filter((each) => each.label === named);
+    const own = setting ?? label ?? token ?? host;
+    const tried = own ? [own, baseOf(own)] : ['production'];
+    const chosen = tried.find((each) => each && (this.#in(each).length > 0 || this.#keptSinceMs.has(each)));
+    if (chosen) return this.#in(chosen);
+    return own ? this.#in('production').filter(({ isMarked }) => isMarked) : this.#in('staging', 'development');
   }
 
-  /** Returns the environments whose kept claim alone hides other instances now. */
-  get decidingClaims(): string[] {
-    const hides = (claimant: string) => (claimant === 'production' ? rivals : [baseOf(claimant) ?? '']);
-    return [...this.#keptClaims].filter(
-      (each) => !this.#hasClaimingInstance(each) && hides(each).some((other) => this.#of(other).length > 0),
-    );
+  /** The environments that keep the name. */
+  get keepers(): string[] {
+    return [...this.#keptSinceMs.keys()];
   }
 
-  /** Returns the environments that keep a claim without having an instance. */
-  get absentClaimants(): string[] {
-    return [...this.#keptClaims].filter((each) => this.#of(each).length === 0);
-  }
-
-  start(instance: Instance): void {
+  start(label: string | undefined, isMarked: boolean): Instance {
+    const instance = { number: ++this.#started, label, isMarked, listedSinceMs: this.#nowMs };
     this.instances.push(instance);
-    if (homeOf(instance) !== 'production') this.#keptClaims.delete(homeOf(instance));
-    this.#noteWhoRuns();
+    if (label && baseOf(label)) this.#keptSinceMs.delete(label);
+    return instance;
   }
 
-  change(instance: Instance, state: Pick<Instance, 'isDrained' | 'isSilent'>): void {
-    Object.assign(instance, state);
-    this.#noteWhoRuns();
-  }
-
+  /** This is the beginning of rule 4. */
   remove(instance: Instance, how: 'stopped' | 'lost'): void {
-    const home = homeOf(instance);
-    const wasAlone = !rivals.some((each) => this.#isRemembered(each));
-    if (instance.environment === 'production' && (how === 'lost' || !wasAlone || this.#longRunning.has(home)))
-      this.#keptClaims.add(home);
     this.instances.splice(this.instances.indexOf(instance), 1);
-    this.#leftMs.set(home, this.#nowMs);
-    if (baseOf(home) && how === 'lost' && this.#of(home).length === 0) this.#keptClaims.add(home);
-    this.#noteWhoRuns();
+    this.#lastDepartureMs = this.#nowMs;
+    const home = homeOf(instance);
+    const wasListedForAnHour = this.#nowMs - instance.listedSinceMs >= hourMs;
+    const isContested = instance.label === 'production' && this.#in('staging', 'development').length > 0;
+    const isLostPreview = baseOf(home) !== undefined && how === 'lost' && this.#in(home).length === 0;
+    if (home === 'production' ? wasListedForAnHour || isContested : isLostPreview)
+      this.#keptSinceMs.set(home, this.#nowMs);
   }
 
-  /** Applies `expect NAME 0` to an environment without instances. */
-  retire(environment: string): void {
-    this.#keptClaims.delete(environment);
-    this.#longRunning.delete(environment);
-    this.#leftMs.delete(environment);
+  /** Applies `expect NAME 0`. */
+  release(environment: string): void {
+    this.#keptSinceMs.delete(environment);
   }
 
+  /** This is the end of rule 4. */
   pass(durationMs: number): void {
     this.#nowMs += durationMs;
-    const ranMs = (each: string) => this.#nowMs - (this.#runsSinceMs.get(each) ?? this.#nowMs);
-    for (const [each, sinceMs] of this.#servesSinceMs) if (this.#nowMs >= sinceMs + hourMs) this.#longRunning.add(each);
-    if (rivals.some((each) => Math.min(ranMs(each), ranMs('production')) >= 10 * minuteMs))
-      this.#keptClaims.add('production');
-    for (const each of this.#leftMs.keys()) if (!this.#isRemembered(each)) this.retire(each);
+    const isAbandoned = this.instances.length === 0 && this.#nowMs - this.#lastDepartureMs >= 7 * dayMs;
+    for (const [keeper, sinceMs] of this.#keptSinceMs)
+      if (keeper === 'production' ? isAbandoned : this.#nowMs - sinceMs >= hourMs) this.release(keeper);
   }
 
-  #claims(environment: string): boolean {
-    return this.#keptClaims.has(environment) || this.#hasClaimingInstance(environment);
-  }
-
-  #hasClaimingInstance(environment: string): boolean {
-    return this.#of(environment).some((each) => each.environment !== undefined || !each.isSilent);
-  }
-
-  #isRemembered(environment: string): boolean {
-    const [leftMs, keptMs] = [this.#leftMs.get(environment), this.#longRunning.has(environment) ? weekMs : hourMs];
-    return this.#of(environment).length > 0 || (leftMs !== undefined && this.#nowMs < leftMs + keptMs);
-  }
-
-  #noteWhoRuns(): void {
-    for (const each of ['production', ...rivals]) {
-      const note = (sinceMs: Map<string, number>, choice: Choice) => {
-        if (chosenAmong(this.#of(each), choice).length === 0) sinceMs.delete(each);
-        else if (!sinceMs.has(each)) sinceMs.set(each, this.#nowMs);
-      };
-      note(this.#runsSinceMs, 'serving or draining');
-      note(this.#servesSinceMs, 'serving');
-    }
-  }
-
-  #of(environment: string): Instance[] {
-    return this.instances.filter((each) => homeOf(each) === environment);
-  }
-
-  #labelled(environment: string): Instance[] {
-    return this.instances.filter((each) => each.environment === environment);
+  #in(...environments: (string | undefined)[]): Instance[] {
+    return this.instances.filter((each) => environments.includes(homeOf(each)));
   }
 }
 

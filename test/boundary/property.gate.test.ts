@@ -13,9 +13,9 @@ import { isLongRun } from '../long-run.ts';
 import { numbersIn } from '../server/api/selector/ways.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { History, preview } from './history.ts';
-import { type Caller, chosenAmong, type Instance } from './model.ts';
+import { type Caller, chosenAmong, dayMs, hourMs, type Instance, minuteMs } from './model.ts';
 import { openReaders, type Reader, rememberedAt, startAgent, startPythonCallers } from './readers.ts';
-import { startSite } from './site.ts';
+import { type Site, startSite } from './site.ts';
 
 const environments = ['production', 'staging', 'development', 'staging-qa', preview];
 
@@ -29,7 +29,14 @@ const callers: readonly Caller[] = [
   ...onHosts,
   ...['production', 'staging', preview].map((setting) => ({ setting })),
   { setting: 'development', host: 'staging' },
+  { setting: 'production', token: 'staging' },
+  { label: 'staging' },
+  { label: 'production', host: 'development' },
+  { label: preview, token: 'development', host: 'production' },
+  { label: 'staging', setting: 'development' },
+  { token: 'production', host: 'staging' },
   { token: 'staging' },
+  { token: 'staging', named: 'production' },
   { token: 'staging', host: 'development' },
   { token: preview },
   { token: preview, host: 'production' },
@@ -37,9 +44,6 @@ const callers: readonly Caller[] = [
 
 const firstSeed = Number(process.env.BOUNDARY_SEED ?? 1);
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => firstSeed + at);
-
-/** Each of these claims has hidden the instances of another environment in some step, without an instance of its own. */
-const decidingClaims = new Set<string>();
 
 useIdleClock();
 
@@ -51,41 +55,97 @@ async function expectResult(reader: Reader, caller: Caller, reached: readonly In
   await (reader.isFollowing ? vi.waitFor(check, { timeout: patienceMs, interval: 10 }) : check());
 }
 
-test.each(seeds)(
-  'all interfaces give each caller the instances of the model, under seed %i',
-  { timeout: 600_000 },
-  async (seed) => {
-    const site = await startSite();
-    const history = new History(site, new SimulatedRandom(`boundary ${seed}`));
-    const { model } = history;
-    const askPython = startPythonCallers();
-    const groups = [];
-    for (const caller of callers)
-      groups.push({ caller, readers: await openReaders(site, caller, askPython), before: [] as Instance[] });
-
-    for (let count = 1; count <= 60; count++) {
-      if (count % 25 === 0) {
-        await history.restartRegistry();
-        for (const reader of groups.flatMap(({ readers }) => readers)) await vi.waitFor(reader.read, patienceMs);
-      } else await history.step();
-      for (const claimant of model.decidingClaims) decidingClaims.add(claimant);
+/** Opens the readers of all callers. The function `check` compares them with the model. */
+async function openCallers(site: Site, history: History) {
+  const askPython = startPythonCallers();
+  const groups: { caller: Caller; readers: Reader[]; before: Instance[] }[] = [];
+  for (const caller of callers)
+    groups.push({ caller, readers: await openReaders(site, caller, askPython), before: [] });
+  return {
+    async restartRegistry(): Promise<void> {
+      await history.restartRegistry();
+      for (const reader of groups.flatMap(({ readers }) => readers)) await vi.waitFor(reader.read, patienceMs);
+    },
+    async check(): Promise<void> {
       for (const group of groups) {
         const { caller, readers, before } = group;
-        const reached = model.reachedBy(caller);
+        const reached = history.model.reachedBy(caller);
         await Promise.all(readers.map((reader) => expectResult(reader, caller, reached, history)));
         // A reader must not cross the boundary between two results either.
         const allowed = chosenAmong([...before, ...reached], 'all');
         for (const { title, shown = [] } of readers) {
           const crossed = numbersIn(shown.splice(0)).filter((number) => !allowed.includes(number));
-          expect(crossed, `${JSON.stringify(caller)} has seen in ${title}:\n${history.titles.join('\n')}\n`).toEqual(
-            [],
-          );
+          const message = `${JSON.stringify(caller)} has seen in ${title}:\n${history.titles.join('\n')}\n`;
+          expect(crossed, message).toEqual([]);
         }
         group.before = reached;
       }
+    },
+  };
+}
+
+test.each(seeds)(
+  'all interfaces give each caller the instances of the model, under seed %i',
+  { timeout: 600_000 },
+  async (seed) => {
+    const site = await startSite();
+    const [history, random] = [new History(site), new SimulatedRandom(`boundary ${seed}`)];
+    const { check, restartRegistry } = await openCallers(site, history);
+    for (let count = 1; count <= (isLongRun ? 60 : 30); count++) {
+      await (count % 25 === 0 ? restartRegistry() : history.step(random));
+      await check();
     }
   },
 );
+
+test('all interfaces follow each beginning and end of a kept name', { timeout: 600_000 }, async () => {
+  const site = await startSite();
+  const history = new History(site);
+  const { check, restartRegistry } = await openCallers(site, history);
+  /** The numbers are what a caller reaches after the step. They keep the model to its rules. */
+  async function after<Result>(step: Promise<Result>, numbers: number[], caller: Caller = {}): Promise<Result> {
+    const result = await step;
+    expect(chosenAmong(history.model.reachedBy(caller), 'all'), history.titles.join('\n')).toEqual(numbers);
+    await check();
+    return result;
+  }
+
+  // A young instance keeps no name, unless it has the label `production` and leaves beside staging.
+  await after(history.crash(await after(history.start('production'), [1])), []);
+  const staged = await after(history.start('staging'), [2]);
+  const tryOut = await after(history.start(undefined), [3]);
+  await after(history.fallSilent(tryOut), [3]);
+  await after(history.crash(tryOut), [2]);
+  await after(history.stop(await after(history.start('production'), [4])), []);
+  await after(history.release('production'), [2]);
+
+  // An instance that was listed for an hour keeps the name when it leaves, but not when its label changes.
+  const [moving, leaving] = [await after(history.start(undefined), [5]), await after(history.start(undefined), [5, 6])];
+  await after(history.pass(1.2 * hourMs), [5, 6]);
+  await after(history.relabel(moving, 'development'), [6]);
+  await after(history.relabel(leaving, 'development'), [2, 5, 6]);
+  await after(history.relabel(leaving, undefined), [6]);
+  await after(history.expire(leaving), []);
+
+  // A preview keeps a name for an hour, and only after a loss.
+  const inPreview = { host: preview };
+  await after(history.stop(await after(history.start(preview), [7], inPreview)), [2], inPreview);
+  await after(history.crash(await after(history.start(preview), [8], inPreview)), [], inPreview);
+  await after(restartRegistry(), [], inPreview);
+  await after(history.pass(50 * minuteMs), [], inPreview);
+  await after(history.pass(20 * minuteMs), [2], inPreview);
+
+  // The seven days count only while no environment has the service.
+  await after(history.pass(8 * dayMs), []);
+  await after(history.stop(staged), []);
+  await after(history.stop(moving), []);
+  await after(history.pass(6 * dayMs), []);
+  await after(history.stop(await after(history.start('staging'), [])), []);
+  await after(history.pass(6 * dayMs), []);
+  await after(history.stop(await after(history.start('staging'), [])), []);
+  await after(history.pass(8 * dayMs), []);
+  await after(history.start('staging'), [11]);
+});
 
 /** Starts a path to a port, which the test can cut. */
 async function startPath(port: number) {
@@ -112,11 +172,11 @@ test.each(seeds)(
   { timeout: 600_000 },
   async (seed) => {
     const site = await startSite();
-    const history = new History(site, new SimulatedRandom(`agents ${seed}`));
+    const [history, random] = [new History(site), new SimulatedRandom(`agents ${seed}`)];
     const { model } = history;
     const path = await startPath(site.restPort);
     const steps = async (count: number) => {
-      for (let made = 0; made < count; made++) await history.step();
+      for (let made = 0; made < count; made++) await history.step(random);
     };
     for (let round = 0; round < (isLongRun ? 6 : 2); round++) {
       await steps(8);
@@ -167,7 +227,3 @@ test.each(seeds)(
     }
   },
 );
-
-test('the generated fleets have had outages of production and of a preview', () => {
-  expect([...decidingClaims].sort()).toEqual([preview, 'production']);
-});

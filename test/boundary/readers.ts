@@ -1,5 +1,6 @@
 /** The interfaces through which one caller looks up the service `web`. All of them run until the test ends. */
 
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { createInterface } from 'node:readline';
@@ -13,8 +14,10 @@ import { askDns, startForwarder } from '../agent/forward/bench.ts';
 import { startPython } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
 import { decode, queryOf } from '../server/api/dns/dns-member.ts';
+import { RawClient } from '../server/api/grpc/grpc-calls.ts';
 import { connectAgent } from '../server/api/mcp/agent.ts';
 import { RawXdsStream } from '../server/api/xds/xds-client.ts';
+import { longLease } from './history.ts';
 import type { Caller, Choice } from './model.ts';
 import type { Site } from './site.ts';
 
@@ -50,6 +53,9 @@ function overHttp(place: string, url: string, paths: Record<string, Choice>, hea
 }
 
 const nativePath = ({ named }: Caller) => ({ [`services/web${named ? `?environment=${named}` : ''}`]: 'all' as const });
+const listPath = ({ named }: Caller) => ({
+  [`services/web?list=true${named ? `&environment=${named}` : ''}`]: 'all' as const,
+});
 const healthPath = ({ named }: Caller) => `health/service/web?${named ? `tag=${named}` : ''}`;
 
 function consulPaths(caller: Caller): Record<string, Choice> {
@@ -99,19 +105,33 @@ async function* assignments(address: string, name: string, headers: Headers): As
   }
 }
 
-/** These requests have the header that the caller's host agent would add. */
-async function withoutClient(site: Site, caller: Caller, ofToken: Headers): Promise<Reader[]> {
-  const headers = { ...ofToken, ...(caller.host && { 'x-manifest-environment': caller.host }) };
+function overGrpc(address: string, { named }: Caller, headers: Headers): Reader {
+  const client = new RawClient(address);
+  onTestFinished(() => client.close());
+  async function read() {
+    const request = { name: 'web', filter: { environment: named } };
+    const answer = await client.call('manifest.v1.Registry/GetService', request, headers, 600_000);
+    if ('code' in answer) throw new Error(`GetService: ${answer.details}`);
+    return answer.response;
+  }
+  return { title: 'the member, GetService', choice: 'all', read };
+}
+
+/** These requests also have the header that the caller's host agent would add. */
+async function withoutClient(site: Site, caller: Caller, ofCaller: Headers): Promise<Reader[]> {
+  const headers = { ...ofCaller, ...(caller.host && { 'x-manifest-environment': caller.host }) };
   const [name, choice] = [nameFor(caller), 'serving or draining' as const];
+  const native = { ...nativePath(caller), ...listPath(caller) };
   const ofConsul = { ...consulPaths(caller), [`query/${name}/execute`]: 'serving' as const };
   const { ask } = await connectAgent(`${site.url}/mcp`, undefined, headers);
   const waiting = { service: 'web', environment: caller.named, timeout_seconds: 0 };
   const dnsUrl = `${site.url}/v1/dns-query?dns=${queryOf(`${name}.service.manifest`, 'SRV').toString('base64url')}`;
   const readDns = async () => decode(Buffer.from(await (await fetch(dnsUrl, { headers })).arrayBuffer()));
   return [
-    ...overHttp('the member', site.url, { ...nativePath(caller), ...ofConsul }, headers),
-    ...overHttp('the gateway', site.gatewayUrl, nativePath(caller), headers),
-    caller.host || caller.token
+    ...overHttp('the member', site.url, { ...native, ...ofConsul }, headers),
+    ...overHttp('the gateway', site.gatewayUrl, native, headers),
+    overGrpc(site.grpcAddress, caller, headers),
+    Object.keys(headers).length > 0
       ? { title: 'the member, DNS over HTTP', choice, read: readDns }
       : overDns('the member', site.dnsPort, caller),
     { title: 'MCP', choice, isWait: true, read: () => ask('wait_for', waiting) },
@@ -169,25 +189,51 @@ export function startAgent(url: string, { host }: Caller, dataDirectory?: string
 export function rememberedAt(
   agent: { port: number; dnsPort: number },
   caller: Caller,
-  ofToken: Headers = {},
+  ofCaller: Headers = {},
 ): Reader[] {
   const url = `http://127.0.0.1:${agent.port}`;
   const paths = { ...consulPaths(caller), ...(!caller.named && { 'services/web?consistency=stale': 'all' as const }) };
-  const readers = overHttp('the agent', url, paths, ofToken);
-  return caller.token ? readers : [...readers, overDns('the agent', agent.dnsPort, caller)];
+  const readers = overHttp('the agent', url, paths, ofCaller);
+  return caller.token || caller.setting ? readers : [...readers, overDns('the agent', agent.dnsPort, caller)];
+}
+
+function registrationIn(label: string) {
+  const metadata = { environment: label as Environment };
+  return {
+    name: 'caller',
+    version: '1.0.0',
+    interfaces: { CLI: 'caller' },
+    metadata,
+    ttl: longLease,
+  };
 }
 
 export async function openReaders(site: Site, caller: Caller, askPython: AskPython): Promise<Reader[]> {
-  const rights = { name: `in-${caller.token}-on-${caller.host}`, write: ['*'], environments: [caller.token] };
+  const rights = { name: randomUUID(), write: ['*'], environments: [caller.token] };
   const authToken: string | undefined = caller.token && (await site.write('POST', 'tokens', rights)).token;
-  const ofToken = authToken ? { authorization: `Bearer ${authToken}` } : {};
+  const ofCaller = {
+    ...(authToken && { authorization: `Bearer ${authToken}` }),
+    ...(caller.setting && { 'x-manifest-own-environment': caller.setting }),
+  };
   const agent = await startAgent(site.url, caller);
   const agentUrl = `http://127.0.0.1:${agent.port}`;
   const settings = { environment: caller.setting as Environment, authToken, discover: false, timeoutMs: 60_000 };
+  // A label holds all clients of this process that use the same address, so a labelled caller uses only its own agent.
+  const isBehindAgent = Boolean(caller.host ?? caller.label);
   const ofPython = {
-    settings: { manifest_url: caller.host ? agentUrl : site.url, environment: caller.setting, auth_token: authToken },
+    settings: { manifest_url: isBehindAgent ? agentUrl : site.url, environment: caller.setting, auth_token: authToken },
     filters: { environment: caller.named },
   };
+  if (caller.label) {
+    const authToken = (await site.write('POST', 'tokens', { name: randomUUID(), write: ['*'] })).token;
+    const registering = new ManifestClient(agentUrl, { authToken, discover: false, timeoutMs: 60_000 });
+    onTestFinished(() => registering.close());
+    await registering.register(registrationIn(caller.label));
+    await askPython({
+      settings: { manifest_url: agentUrl, auth_token: authToken },
+      registers: registrationIn(caller.label),
+    });
+  }
   const readers: Reader[] = [
     ...withClient('a client behind the agent', new ManifestClient(agentUrl, settings), caller),
     { title: 'Python, a lookup', choice: 'all', read: () => askPython({ ...ofPython, cached: false }) },
@@ -198,12 +244,13 @@ export async function openReaders(site: Site, caller: Caller, askPython: AskPyth
       read: () => askPython({ ...ofPython, cached: true }),
     },
   ];
-  if (!caller.host)
+  if (!isBehindAgent)
     readers.push(
       ...withClient('a client over REST', new ManifestClient(site.url, settings), caller),
       ...withClient('a client over gRPC', new GrpcClient(site.grpcAddress, settings), caller),
       ...withClient('a client behind the gateway', new ManifestClient(site.gatewayUrl, settings), caller),
     );
-  if (caller.setting) return readers;
-  return [...readers, ...rememberedAt(agent, caller, ofToken), ...(await withoutClient(site, caller, ofToken))];
+  // Only a client library knows the registrations of its process.
+  if (caller.label) return readers;
+  return [...readers, ...rememberedAt(agent, caller, ofCaller), ...(await withoutClient(site, caller, ofCaller))];
 }

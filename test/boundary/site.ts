@@ -1,8 +1,9 @@
 /** A member in this process that can restart on its ports, with a gateway. Everything runs until the test ends. */
 
 import type { AddressInfo } from 'node:net';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 import { MemoryFiles } from '../../src/consensus/storage/memory-files.ts';
+import { ServedTime } from '../../src/member/leases/served-time.ts';
 import { DnsServer } from '../../src/server/api/dns/server.ts';
 import { createGrpcServer } from '../../src/server/api/grpc/server.ts';
 import { createRestServer } from '../../src/server/api/rest/server.ts';
@@ -16,8 +17,8 @@ import { stopRealTime } from '../virtual-time.ts';
 const host = '127.0.0.1';
 const adminToken = 'the-token-of-the-fleet';
 
-/** With so few entries, a restart loads a snapshot and then replays a log. */
-const flags = { 'snapshot-every-entries': '10' };
+/** With so few entries, a restart loads a snapshot and then replays a log. A lease must outlast gaps of many days. */
+const flags = { 'snapshot-every-entries': '10', 'ttl-max': '31536000' };
 
 export type Site = Awaited<ReturnType<typeof startSite>>;
 
@@ -27,6 +28,8 @@ export async function startSite() {
   onTestFinished(stopRealTime());
   const standing = MovableClock.source;
   let aheadMs = 0;
+  const served = vi.spyOn(ServedTime.prototype, 'take');
+  onTestFinished(() => served.mockRestore());
   MovableClock.source = { ...standing, wallMs: () => standing.wallMs() + aheadMs };
 
   async function start() {
@@ -80,9 +83,10 @@ export async function startSite() {
       return response.body;
     },
     advance: (durationMs: number) => running.clock.advance(durationMs),
-    /** Moves only the time of day, because each simulated hour of timers costs seconds. Leases do not age. */
+    /** Moves the time of day, and the lease clock in the next tick. It runs no timers, because an hour of them costs seconds. */
     skip(durationMs: number): void {
       aheadMs += durationMs;
+      served.mockImplementationOnce((wantedMs) => wantedMs + durationMs);
     },
     async restart(): Promise<void> {
       await running.stop();

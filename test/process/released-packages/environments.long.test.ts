@@ -37,16 +37,17 @@ interface Lookup {
   readonly form: string;
   readonly caller: Caller;
   readonly place: string;
+  /** The lookup is made by a client of the earlier release, with this transport. */
+  readonly oldClient?: 'REST' | 'gRPC' | undefined;
   read(service: string): Promise<unknown> | unknown;
 }
 
 async function register(url: string, name: string, rows: readonly Row[]): Promise<ServiceModel> {
   const model = new ServiceModel();
   for (const [at, [environment, special]] of rows.entries()) {
-    const instance = { number: at + 1, environment, isMarked: special === 'shared' };
+    const instance = model.start(environment, special === 'shared');
     const body = { ...registrationOf(name, instance), permanent: true };
     expect(await call(url, 'POST', '/v1/services', body)).toMatchObject({ status: 201 });
-    model.start(instance);
     if (special !== 'crashed') continue;
     const crash = await call(url, 'DELETE', `/v1/services/${name}/at-${at + 1}`, { reason: 'exit code 7' });
     expect(crash.status).toBeLessThan(300);
@@ -112,10 +113,16 @@ async function openLookups(old: string, cluster: Cluster, dnsPorts: readonly num
     const grpc = await importFrom<typeof Grpc>(root, 'client/grpc/index.js');
     for (const setting of [undefined, 'production', 'staging', 'development', preview]) {
       const settings = { ...patient, environment: setting as Environment | undefined };
-      const at = (place: string) => ({ caller: setting ? { setting } : {}, place: `${client} ${place}` });
+      const at = (place: string, transport: Lookup['oldClient']) => ({
+        caller: setting ? { setting } : {},
+        place: `${client} ${place}`,
+        oldClient: root === old ? transport : undefined,
+      });
       for (const url of cluster.urls)
-        lookups.push(...(await withClient(new rest.ManifestClient(url, settings), at(`at ${url}`))));
-      lookups.push(...(await withClient(new grpc.ManifestClient(cluster.grpcAddresses, settings), at('over gRPC'))));
+        lookups.push(...(await withClient(new rest.ManifestClient(url, settings), at(`at ${url}`, 'REST'))));
+      lookups.push(
+        ...(await withClient(new grpc.ManifestClient(cluster.grpcAddresses, settings), at('over gRPC', 'gRPC'))),
+      );
     }
     for (const { url, who } of agents) {
       const behind = { caller: who.caller, place: `${client} behind ${who.place}` };
@@ -123,6 +130,18 @@ async function openLookups(old: string, cluster: Cluster, dnsPorts: readonly num
     }
   }
   return lookups;
+}
+
+/** Returns the results that a lookup may have. @param hasNewMembers whether the upgrade of the members has begun */
+function allowedResults({ caller, form, oldClient }: Lookup, model: ServiceModel, hasNewMembers: boolean): string[] {
+  const labelled = model.reachedBy({ named: 'production' });
+  // A client of 0.9.0 in production uses the instances without a label only if none has one.
+  const reached =
+    oldClient && caller.setting === 'production' && labelled.length > 0 ? labelled : model.reachedBy(caller);
+  // Its gRPC lookup does not say who asks, so outside production it may find nothing at a new member.
+  const mayMiss =
+    hasNewMembers && oldClient === 'gRPC' && form === 'a lookup' && (caller.setting ?? 'production') !== 'production';
+  return [String(chosenAmong(reached, 'all')), ...(mayMiss ? [''] : [])];
 }
 
 test('each lookup gives the result of the model while the members are upgraded', { timeout: 600_000 }, async () => {
@@ -139,21 +158,21 @@ test('each lookup gives the result of the model while the members are upgraded',
   await cluster.sameState();
   const lookups = await openLookups(old, cluster, dnsPorts);
 
-  async function findWrongResults(): Promise<string[]> {
+  async function findWrongResults(hasNewMembers = true): Promise<string[]> {
     const wrong = [];
     for (const lookup of lookups) {
       const { place, form, caller } = lookup;
       for (const [name, model] of models) {
-        const expected = String(chosenAmong(model.reachedBy(caller), 'all'));
+        const allowed = allowedResults(lookup, model, hasNewMembers);
         const found = String(numbersIn(await lookup.read(name)));
-        if (found !== expected)
-          wrong.push(`${place}, ${form} of ${name} in ${caller.setting}: [${found}], not [${expected}]`);
+        if (!allowed.includes(found))
+          wrong.push(`${place}, ${form} of ${name} in ${caller.setting}: [${found}], not [${allowed[0]}]`);
       }
     }
     return wrong;
   }
 
-  expect(await findWrongResults(), 'with old members').toEqual([]);
+  expect(await findWrongResults(false), 'with old members').toEqual([]);
   for (const i of dnsPorts.keys()) {
     expect(await cluster.kill(i, 'SIGTERM')).toBe(0);
     start(i);
