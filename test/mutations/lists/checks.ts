@@ -66,7 +66,7 @@ export const checkMutations: readonly Mutation[] = [
     problem: null,
     title: 'The last addresses outlast the grace',
     file: 'src/member/service/listings.ts',
-    search: ' && a.lastAddresses === b.lastAddresses',
+    search: ' && a.unlisted === b.unlisted',
     replacement: '',
     caughtBy: [{ test: 'test/server/api/dns/last-addresses.gate.test.ts' }],
   },

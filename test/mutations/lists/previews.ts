@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.ts';
 const ofClients = 'test/client-cases/environment.test.ts';
 const ofLabels = 'test/server/api/selector/previews.gate.test.ts';
 
-/** Faults of the fallback from a preview to its base. */
+/** Faults of the fallback from a preview to its base, and of the names that prevent a fallback. */
 export const previewMutations: readonly Mutation[] = [
   {
     problem: null,
@@ -28,5 +28,29 @@ export const previewMutations: readonly Mutation[] = [
     search: '-fallbackWord.length - 1) : undefined',
     replacement: '-fallbackWord.length - 1) : label',
     caughtBy: [{ test: ofLabels, named: 'an unused tag with the form of a preview finds nothing' }],
+  },
+  {
+    problem: null,
+    title: 'A kept name ends without a revision',
+    file: 'src/state/registry/kept-names.ts',
+    search: 'if (this.#movesCallers(name)) this.#announce(name);',
+    replacement: '',
+    caughtBy: [{ test: 'test/state/registry/kept-names/revisions.gate.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'The index of a peer region ignores the environments of this region',
+    file: 'src/state/registry/command-executor.ts',
+    search: 'this.copies.noteRevision(service, this.revision);',
+    replacement: '',
+    caughtBy: [{ test: 'test/state/registry/kept-names/revisions.gate.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'The rise to level 17 loses the names that unapplied entries keep',
+    file: 'src/member/membership/level-keeper.ts',
+    search: 'replacesNames && !this.#hasAppliedLog',
+    replacement: 'false',
+    caughtBy: [{ test: 'test/member/service/kept-names.gate.test.ts', named: 'when the level rises' }],
   },
 ];

@@ -13,8 +13,8 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all crashed needs no attention',
-    file: 'src/projections/roster/observations.ts',
-    search: " || (event.type === 'deregistered' && isCrashReason(readReason(event.reason)))",
+    file: 'src/shared/replicated/causes/recorded-reasons.ts',
+    search: ' || isCrash(change)',
     replacement: '',
     caughtBy: [{ test: 'test/projections/views/verdict/histories.gate.test.ts' }],
   },

@@ -30,7 +30,10 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   ],
   'src/member/membership/level-keeper.ts': [
     ['export class LevelKeeper {', '$& get hasNotes() { return this.#context.state.position.has.notes; }'],
-    ['const { next } = this;', "$& if (this.hasNotes) this.#context.propose({ type: 'add-note', note: 'command' });"],
+    [
+      'const replacesNames = this.#replacesNames(next);',
+      "$& if (role === 'leader' && termOpened && this.hasNotes) this.#context.propose({ type: 'add-note', note: 'command' });",
+    ],
   ],
   'src/member/log/proposals.ts': [
     ["{ type: 'open-term',", "$& note: this.#parts.levels.hasNotes ? 'field' : undefined,"],

@@ -18,9 +18,10 @@ import { EventArchive } from '../../../src/projections/history/archive/event-arc
 import { isKept, isOmitted } from '../../../src/projections/history/omitted-events.ts';
 import type { StoredRoster } from '../../../src/projections/roster/stored-rosters.ts';
 import { processScheduler } from '../../../src/shared/base/runtime/scheduler.ts';
+import { levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import type { RegistryCapture } from '../../../src/state/registry/snapshot.ts';
-import { bytesOf, captureOf, instancesIn } from '../../harness/machine-driver.ts';
+import { bytesOf, captureOf, entry, instancesIn, stateOf, throughSnapshot } from '../../harness/machine-driver.ts';
 import { releasedData } from '../../harness/released-data.ts';
 import { temporaryDirectory } from '../programs/program.ts';
 import { captureIn } from './released-level-12.ts';
@@ -62,12 +63,15 @@ const correctedServices: readonly (string | undefined)[] = [
   'named-twice-in-log',
 ];
 
+/** The claims of level 16 are omitted, because this release replays that level with the rule for kept names. */
 function linesOf(capture: RegistryCapture): string[] {
-  const rosters = capture.rosters.map((line) => {
-    if (capture.header.format !== 14 || !correctedServices.includes(line.service)) return line;
-    const { vacancies, notes: _notes, ...rest } = line as StoredRoster;
-    return { ...rest, vacancies: vacancies?.length };
-  });
+  const rosters = capture.rosters
+    .filter((line) => !('claim' in line))
+    .map((line) => {
+      if (capture.header.format !== 14 || !correctedServices.includes(line.service)) return line;
+      const { vacancies, notes: _notes, ...rest } = line as StoredRoster;
+      return { ...rest, vacancies: vacancies?.length };
+    });
   return bytesOf({ ...capture, rosters })
     .toString()
     .split('\n');
@@ -109,6 +113,25 @@ test.each([
   const [snapshot = ''] = readdirSync(at(folder, 'node-1/snapshots'));
   expectLevel(await captureIn(at(folder, 'node-1/snapshots', snapshot)), 'in-snapshot');
   expectLevel(await expectReplay(at(folder, 'node-1'), at(folder, 'backup.snapshot')), 'in-log');
+});
+
+test('the claims in a backup of 0.9.0 become kept names, and stay when the level rises', async () => {
+  const capture = await captureIn(unpack(levelSixteen)('level-16', 'backup.snapshot'));
+  const state = stateOf(capture);
+  const command = {
+    type: 'raise-level',
+    featureLevel: levelFor.keptNames,
+    keptNames: state.keptNames.byUrgency(),
+  } as const;
+  state.apply(state.appliedIndex + 1, entry('', command, capture.header));
+  const { keptNames } = throughSnapshot(state);
+  const keepersOf = (service: string) =>
+    [undefined, 'pr-16-on-staging' as const].map((label) => keptNames.keeps(service, label));
+  for (const place of ['in-snapshot', 'in-log'])
+    expect([keepersOf(`claimed-${place}`), keepersOf(`unclaimed-${place}`)]).toEqual([
+      [true, true],
+      [false, false],
+    ]);
 });
 
 test('a log that three releases have written keeps the rosters of 0.6.0, and moves "prod" at level 14', async () => {

@@ -23,10 +23,12 @@ const skipped = new Set([
   'CommandExecutor.#actor',
   'CommandExecutor.#reason',
   'BareLeases.changes',
+  'KeptNames.#changed',
   // These fields only save time. `stateIn` compares the order of the locks.
   'LockDelays.#nextLookMs',
   'Elections.#nextDeadlineMs',
   'ClaimTable.#sorted',
+  'KeptNames.#dueMs',
   // This field is another name for the catalog.
   'SessionTable.#catalog',
   // These fields are other names for the executor and the catalog.
@@ -46,6 +48,8 @@ const skipped = new Set([
   'SourceInstances.#host',
   'SourceInstances.#catalog',
   'Copies.#revisions',
+  'KeptNames.#host',
+  'KeptNames.#catalog',
   // These fields are other names for parts of the executor.
   'InstanceDrains.related',
   'NodeBoundary.#state',
@@ -76,6 +80,7 @@ const skipped = new Set([
 
 const unordered = new Set([
   'ClaimTable.#queues',
+  'KeptNames.#ending',
   'OwningNodes.#counts',
   'SessionTable.#byInstance',
   'SortedEntries.#keysBySession',
