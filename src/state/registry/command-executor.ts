@@ -44,6 +44,7 @@ import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
 import { isIgnoredAt } from './legacy/ignored-commands.ts';
 import { spare } from './legacy/spared-instances.ts';
+import { withoutClaims } from './legacy/stored-claims.ts';
 import { movingStoredToProduction } from './legacy/stored-production.ts';
 import { checkLevel } from './levels.ts';
 import { Elections } from './locks/elections.ts';
@@ -330,7 +331,8 @@ export class CommandExecutor<Reader = unknown> {
       this.cluster.events.entries.some(
         (event) => event.type === 'expected' && event.atMs >= atMs && event.revision >= revision,
       );
-    if (!isOvertaken) yield* this.projection.aligning(command, isUnchanged, this.wallMs, this.has.emptyRosters);
+    const part = this.has.keptNames ? command : withoutClaims(command);
+    if (!isOvertaken) yield* this.projection.aligning(part, isUnchanged, this.wallMs, this.has.emptyRosters);
     return { type: 'done' };
   }
 

@@ -23,12 +23,10 @@ const skipped = new Set([
   'CommandExecutor.#actor',
   'CommandExecutor.#reason',
   'BareLeases.changes',
-  'KeptNames.#changed',
   // These fields only save time. `stateIn` compares the order of the locks.
   'LockDelays.#nextLookMs',
   'Elections.#nextDeadlineMs',
   'ClaimTable.#sorted',
-  'KeptNames.#dueMs',
   // This field is another name for the catalog.
   'SessionTable.#catalog',
   // These fields are other names for the executor and the catalog.
@@ -48,8 +46,6 @@ const skipped = new Set([
   'SourceInstances.#host',
   'SourceInstances.#catalog',
   'Copies.#revisions',
-  'KeptNames.#host',
-  'KeptNames.#catalog',
   // These fields are other names for parts of the executor.
   'InstanceDrains.related',
   'NodeBoundary.#state',
@@ -70,6 +66,7 @@ const skipped = new Set([
   'RegistryState.#pastRosters',
   'CommandExecutor.#catalog',
   'CommandExecutor.projection',
+  'CommandExecutor.keptNames',
   'Copies.#catalogs',
   'Elections.#catalog',
   // The order of these containers depends on their past. `locks/elections.test.ts` shows that a snapshot keeps them.
@@ -80,7 +77,6 @@ const skipped = new Set([
 
 const unordered = new Set([
   'ClaimTable.#queues',
-  'KeptNames.#ending',
   'OwningNodes.#counts',
   'SessionTable.#byInstance',
   'SortedEntries.#keysBySession',
@@ -100,6 +96,7 @@ function stateIn(state: ProjectedState) {
     departures,
     requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),
     rosters,
+    keptNames: state.position.has.keptNames && state.keptNames.all(),
     ...(state.position.featureLevel >= levelFor.storedRosters && {
       summary: state.rostersAt(state.appliedIndex),
     }),

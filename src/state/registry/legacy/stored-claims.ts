@@ -3,10 +3,10 @@
  * ends on the wall clock. During an upgrade, members of that release read and write these lines too.
  */
 
-import type { KeptName } from '../../../shared/replicated/machine.ts';
+import type { KeptName, RosterPart } from '../../../shared/replicated/machine.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import { checkedName } from '../kept-names.ts';
-import type { ProjectionLine } from '../projection.ts';
+import { type ProjectionLine, parseProjectionLine } from '../projection.ts';
 
 interface ClaimLine extends ProjectionLine {
   readonly service: string;
@@ -27,6 +27,11 @@ interface Clocks {
 }
 
 export const isClaimLine = (line: ProjectionLine): line is ClaimLine => 'claim' in line;
+
+/** The older release also sends its claims with each alignment of the rosters. */
+export function withoutClaims(part: RosterPart): RosterPart {
+  return { ...part, lines: part.lines.filter((line) => !isClaimLine(parseProjectionLine(line))) };
+}
 
 /**
  * Production's claim loses its end, which other rules have set.
