@@ -4,7 +4,7 @@ import { auditResults } from '../../../src/shared/replicated/access/audit.ts';
 import { completeChecks } from '../../../src/shared/replicated/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../../src/shared/replicated/checks/checks.ts';
 import { runSteps } from '../../../src/shared/replicated/drains/runs.ts';
-import { latestLevel } from '../../../src/shared/replicated/feature-levels.ts';
+import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
 import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
@@ -172,7 +172,13 @@ export class RandomLog {
     'advance-clock': [2, () => ({})],
     'raise-level': [
       5,
-      (state) => ({ featureLevel: Math.min(latestLevel, state.position.featureLevel + this.random.integer(4)) }),
+      (state) => {
+        const featureLevel = Math.min(latestLevel, state.position.featureLevel + this.random.integer(4));
+        return {
+          featureLevel,
+          ...(featureLevel >= levelFor.keptNames && { keptNames: names.map((service) => ({ service })) }),
+        };
+      },
     ],
     'set-maintenance': [
       6,
