@@ -90,9 +90,7 @@ class Periods {
     const isOfRegistration = this.#kind === 'instance' || this.#kind === 'steady';
     const latest = this.of(service).findLast(
       (each) =>
-        isSameLink(each, added) &&
-        (this.#kind !== 'way' || each.failure === added.failure) &&
-        (!isOfRegistration || (each.id === added.id && each.lease_id === added.lease_id)),
+        isSameLink(each, added) && (!isOfRegistration || (each.id === added.id && each.lease_id === added.lease_id)),
     );
     return latest && added.sinceMs - latest.atMs < currentMs ? latest : undefined;
   }
@@ -126,7 +124,6 @@ export class FailingPeriods {
     instance: new Periods('instance'),
     steady: new Periods('steady'),
     service: new Periods('service'),
-    way: new Periods('way'),
     some: new Periods('some'),
     unsent: new Periods('unsent'),
     answers: new Periods('answers'),
@@ -145,7 +142,7 @@ export class FailingPeriods {
     // An instance that stops for a release can fail the connections of one report. No outage begins with that.
     const isClear = failures >= minFailures && failure !== 'connection' && failure !== 'reset';
     if (hasMostlyFailed(callReport) && (isClear || isRepeated(callReport)))
-      for (const kind of ['instance', 'steady', 'service', 'way'] as const) this.#byKind[kind].note(callReport);
+      for (const kind of ['instance', 'steady', 'service'] as const) this.#byKind[kind].note(callReport);
     else if (mayLast) this.#byKind.steady.noteLull(callReport);
   }
 

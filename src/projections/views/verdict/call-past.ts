@@ -81,14 +81,6 @@ export class CallPast {
       .map(({ firstFailureMs }) => firstFailureMs);
   }
 
-  /** Returns when the calls began to fail in one of their present ways, if they had failed only in other ways since a time. */
-  findChangeMs(sinceMs: number): number | undefined {
-    const ways = new Set(this.#current.map(({ failure }) => failure));
-    const periods = this.periods('way').filter(({ atMs }) => atMs >= sinceMs);
-    const first = periods.find(({ failure }) => ways.has(failure));
-    return first && first !== periods[0] ? first.sinceMs : undefined;
-  }
-
   /** Returns since when the site of an instance has failed each of its present callers at the present rate. */
   *findingSteadyMs(id: string): Sliced<number | undefined> {
     const periods = this.periods('steady');

@@ -14,7 +14,6 @@ import type { FailingLink } from '../facts/calls.ts';
 import { reaches, reachFor } from '../reach.ts';
 import type { Covers } from '../subject.ts';
 import { countsAmong } from '../subject.ts';
-import { CallPast } from '../verdict/call-past.ts';
 import { copiesOf } from '../verdict/tally.ts';
 import type { CallTrail } from './call-trail.ts';
 import { type Inquiry, investigate, noticeMs, type Sources } from './investigation.ts';
@@ -41,8 +40,6 @@ export interface Trouble {
   readonly earliestMs: number;
   readonly latestMs: number;
   readonly loss?: Loss | undefined;
-  /** The calls have since begun to fail in another way, which can have a cause of its own. */
-  readonly later?: Trouble | undefined;
 }
 
 /** A dependency that failed before the service that needs it. It has an outage, or else the calls to it fail. */
@@ -78,9 +75,7 @@ export class DependencySearch {
     const chain: FailedDependency[] = [];
     const visited = first ? [first.instance.registration.name] : [];
     for (let trouble = first; trouble;) {
-      const found: FailedDependency | undefined =
-        (await this.#findFailedBefore(trouble, new Set(visited))) ??
-        (trouble.later && (await this.#findFailedBefore(trouble.later, new Set(visited))));
+      const found = await this.#findFailedBefore(trouble, new Set(visited));
       if (!found) break;
       chain.push(found);
       visited.push(...found.through, found.service);
@@ -98,11 +93,9 @@ export class DependencySearch {
     const instance = reached && this.#sources.catalog.service(reached.name)?.headerOf(reached.id);
     // A call that ends in a timeout has begun to fail long before it is reported.
     const hasWaited = callReports.some(({ failure }) => failure === 'timeout' || failure === '504');
-    if (!instance) return undefined;
-    const slackMs = hasWaited ? timeoutSlackMs : 0;
-    const troubleAt = (ms: number): Trouble => ({ instance, earliestMs: ms - slackMs, latestMs: ms + recordingMs });
-    const changeMs = new CallPast(this.#sources, reached.name, callReports).findChangeMs(sinceMs);
-    return { ...troubleAt(sinceMs), later: changeMs === undefined ? undefined : troubleAt(changeMs) };
+    return (
+      instance && { instance, earliestMs: sinceMs - (hasWaited ? timeoutSlackMs : 0), latestMs: sinceMs + recordingMs }
+    );
   }
 
   /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */

@@ -91,12 +91,11 @@ export interface StoredCallReport extends Omit<InstanceCalls, 'first_failure_age
  * - `instance`: most calls to one registration fail.
  * - `steady`: the same, at a rate that does not grow. It includes the reports in which fewer calls have failed by chance.
  * - `service`: most calls to any one instance of the service fail.
- * - `way`: the same, and the calls fail in one way.
  * - `some`: any calls to the service fail.
  * - `unsent`: a shortage of the caller keeps it from sending calls to the service.
  * - `answers`: some instance answers all calls, while others fail.
  */
-export type PeriodKind = 'instance' | 'steady' | 'service' | 'way' | 'some' | 'unsent' | 'answers';
+export type PeriodKind = 'instance' | 'steady' | 'service' | 'some' | 'unsent' | 'answers';
 
 /**
  * Successive reports from the callers of one service about one environment of another. The counts are sums, and the rest is

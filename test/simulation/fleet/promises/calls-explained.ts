@@ -5,7 +5,7 @@ import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';
 import { Hearing } from '../hearing.ts';
 import type { Reports } from '../reports.ts';
-import { SeenCalls } from '../seen-calls.ts';
+import { reportEveryMs, SeenCalls } from '../seen-calls.ts';
 import { deaths, type HiddenFault, type Place } from '../truth.ts';
 import { firstReportMs } from './calls-claimed.ts';
 
@@ -14,6 +14,9 @@ const clearlyMs = 90_000;
 
 /** A program is installed within this time after the old process has stopped. */
 const stopMs = 1_000;
+
+/** Most calls of each report still fail across a pause of this length, so the outage continues for the registry. */
+const unseenMs = reportEveryMs / 2;
 
 /** The table of changes shows a restart with one of these kinds. */
 const ofRestart: readonly string[] = ['restart', 'address', 'stop', 'undrain', 'update'];
@@ -74,7 +77,7 @@ export class CallsExplained {
     const { truth } = this.#fleet;
     const calledMs = new SeenCalls(truth, truth.placesOf(called.label)).allFailSinceMs();
     const isOwnAndEarlier = (fault: HiddenFault) =>
-      !isPassedOn(fault) && fault.share === undefined && fault.fromMs < calledMs && calledMs < fault.untilMs;
+      !isPassedOn(fault) && fault.share === undefined && fault.fromMs < calledMs && calledMs < fault.untilMs + unseenMs;
     return truth.placesOf(caller.label).every(({ hiddenFaults }) => hiddenFaults.some(isOwnAndEarlier));
   }
 
