@@ -43,6 +43,7 @@ test.skipIf(cannotRun('haproxy', 'python3'))(
     expect(beyondCut.filter((line) => /, call \d+: (DNS|HAProxy) /.test(line))).toEqual([]);
     expect(report.split('\n').filter((line) => /silen|heartbeats/.test(line))).toEqual([
       expect.stringContaining('6 of 6 hosts'),
+      expect.stringMatching(/^web: 0 of 6 instances are serving\./),
     ]);
   },
 );
