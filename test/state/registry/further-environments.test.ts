@@ -48,11 +48,18 @@ describe('a listed id', () => {
     [separate, undefined, false],
   ];
 
+  /** `taken-ids.test.ts` covers a registration from another address. */
+  function atOneAddress(environment: Environment | undefined): ReturnType<typeof registering> {
+    const command = registering(environment);
+    return { ...command, registration: { ...command.registration, interfaces: { TCP: '10.0.0.1:80' } } };
+  }
+
   test.each(moves)('moves from %s to %s: %s', (from, to, isAllowed) => {
     for (const isUpdate of [false, true]) {
       const machine = new Incidents();
-      const { revision } = machine.register('billing', 'a', metadataIn(from));
-      const { result } = machine.apply({ ...registering(to), ...(isUpdate && { updatesRevision: revision }) });
+      machine.apply(atOneAddress(from));
+      const { revision } = machine.state.position;
+      const { result } = machine.apply({ ...atOneAddress(to), ...(isUpdate && { updatesRevision: revision }) });
       expect(result.type).toBe(isAllowed ? 'registered' : 'refused');
       expect(machine.state.catalog.registrationOf('billing', 'a')?.metadata.environment).toBe(isAllowed ? to : from);
       expect(hashOf(throughSnapshot(machine.state))).toBe(hashOf(machine.state));
