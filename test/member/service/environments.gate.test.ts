@@ -13,7 +13,8 @@ const staging = { environments: ['staging'] };
 const plain = (environment?: string) => ({
   ...key,
   version: '1.0.0',
-  interfaces: { CLI: 'svc' },
+  // At one address, an instance may move between environments.
+  interfaces: { TCP: '10.0.0.1:80' },
   metadata: environment ? { environment } : {},
 });
 const body = (environment?: string) => ({
@@ -123,7 +124,10 @@ test('a write is refused if the instance moves while the write is on its way', a
 
 test('a member that lags catches up before it refuses a heartbeat', async () => {
   const world = await worldWith(plain('production'));
-  world.beforeLevel = () => void world.machine.register(key.name, key.id, { environment: 'staging' });
+  world.beforeLevel = () => {
+    world.machine.deregister(key.name, key.id);
+    world.machine.register(key.name, key.id, { environment: 'staging' });
+  };
   expect(await world.registry.heartbeat(key, staging)).toMatchObject({ lease_renewed: true });
 });
 
