@@ -42,6 +42,7 @@ import {
 import { parametersOf } from '../../../shared/model/queries/query-parameters.ts';
 import type { ReportQuery } from '../../../shared/model/service.ts';
 import { parseName } from '../../../shared/model/validation/instance-requests.ts';
+import { allEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { InstanceFilter } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
@@ -69,7 +70,13 @@ const search = messageOf<object>('manifest.v1.SearchResponse');
  */
 const maxServiceBytes = 4 * 1024 * 1024;
 
-const noFilter = parseInstanceFilter({});
+/** Most lookups have no condition, and at most ask for an inventory. Parsing their filters each time would take 3 µs. */
+const plainFilters = new Map(
+  [undefined, 'production', allEnvironments].map((included) => [
+    included,
+    parseInstanceFilter({ include_environment: included }),
+  ]),
+);
 
 /**
  * Returns the methods of the service `manifest.v1.Registry`. Protobuf decodes an unset number as 0 and an unset string
@@ -189,12 +196,17 @@ function freshnessOf({ consistency, after_revision: index, wait }: WireReadReque
 
 /** @throws RegistryError `invalid_parameter` */
 export function filterOf(message: FilterMessage | undefined): InstanceFilter {
-  return isEmptyFilter(message) ? noFilter : parseInstanceFilter(parametersOf(fromFilter(message)));
+  const known = message && hasConditions(message) ? undefined : plainFilters.get(message?.include_environment);
+  return known ?? parseInstanceFilter(parametersOf(fromFilter(message)));
 }
 
-/** Whether a filter has no conditions. A decoded message always has its lists and maps, even if they are empty. */
-function isEmptyFilter(filter: FilterMessage | undefined): boolean {
-  return !filter || Object.values(filter).every((each) => typeof each === 'object' && Object.keys(each).length === 0);
+/** A decoded message always has its lists and maps, even if they are empty. */
+function hasConditions(filter: FilterMessage): boolean {
+  for (const field in filter) {
+    const value = filter[field as keyof FilterMessage];
+    if (field !== 'include_environment' && (typeof value !== 'object' || Object.keys(value).length > 0)) return true;
+  }
+  return false;
 }
 
 function unlessTooLong(response: Buffer, name: string): Buffer {

@@ -31,6 +31,8 @@ export const hotRequests: Readonly<Record<string, string>> = {
   'a deregistration': request(`DELETE ${instance}`),
   'a service': request('GET /v1/services/billing?consistency=stale&version=%5E1.0.0'),
   'a service that is not modified': request('GET /v1/services/billing', ['If-None-Match: *']),
+  'a service as a list': request('GET /v1/services/billing?list=true', ['X-Manifest-Own-Environment: production']),
+  'an unknown service as a list': request('GET /v1/services/mail?list=true'),
   'an unknown service': request('GET /v1/services/mail'),
   'an invalid parameter': request('GET /v1/services/billing?consistency=none'),
   'the instances of a service': request('GET /v1/services/billing/instances'),
