@@ -65,7 +65,7 @@ test.each<[Settings, Record<string, string | undefined>]>([
   [{ host: 'staging' }, inStaging],
   [{ host: 'production' }, inProduction],
   [{ token: preview }, inPreview],
-  [{ token: 'staging' }, { ...inStaging, db: 'production' }],
+  [{ token: 'staging' }, inStaging],
   [{ variable: preview, host: 'staging' }, inPreview],
   [{ variable: 'staging', host: 'production' }, inStaging],
   [{ variable: 'staging', token: preview }, inStaging],
