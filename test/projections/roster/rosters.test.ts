@@ -258,12 +258,11 @@ test('a lease time with a fraction of a millisecond leaves the first snapshot af
   expect(throughSnapshot(stage.state).rosters.of('web')[0]?.usual).toBe(1);
 });
 
-test('a verdict on only a part of a roster does not offer its own count to expect', () => {
+test('production's verdict counts its instances with and without the label', () => {
   run('ab');
   run('cde', { environment: 'production' });
   stage.crash('web/c');
-  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2 });
-  expect(stage.verdict().ends_with_expect).toBeUndefined();
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 4, ends_with_expect: true });
 });
 
 test('a safe restart soon after a scale-out does not hide a later crash', () => {

@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { isFailure } from '../../../src/projections/history/event-history.ts';
+import { isLocalEvent } from '../../../src/projections/history/local-events.ts';
 import { takingCensus } from '../../../src/projections/views/census.ts';
 import { findingDependentsAmong } from '../../../src/projections/views/dependents.ts';
 import { searching } from '../../../src/projections/views/search.ts';
@@ -206,7 +207,9 @@ test.each(seeds)('a page of the timeline has the counts that a scan of the event
     const [fromMs = 0, toMs = 0] = [recent.startMs, all.at(-1)?.atMs ?? 0].sort((one, other) => one - other);
     for (const names of [undefined, ['db'], ['web', 'mail']]) {
       const { page } = await fleet.history.search({ ...(names && { services: names }), limit: 5 });
-      const events = all.filter(({ instance }) => names?.includes(instance.registration.name) ?? true);
+      const events = all
+        .filter(isLocalEvent)
+        .filter(({ instance }) => names?.includes(instance.registration.name) ?? true);
       const lengthMs = 1_000 * page.interval_seconds;
       const startOf = (atMs: number) => Math.floor(Math.min(toMs, Math.max(fromMs, atMs)) / lengthMs) * lengthMs;
       const counted = page.intervals.flatMap(({ at, changes }) => Array(changes).fill(Date.parse(at)));
@@ -232,7 +235,7 @@ test.each(seeds)('the marks of the events pass each neighbour, and few other eve
   for (const _ of fleet.rounds(30)) {
     const { recent } = fleet.history;
     const passes = mayBeNear(['Host-3', 'host-4:8007'], 'db');
-    for (const { revision, instance } of recent.after(recent.startRevision, Infinity)) {
+    for (const { revision, instance } of recent.after(recent.startRevision, Infinity).filter(isLocalEvent)) {
       const { metadata, interfaces } = instance.registration;
       const isNear =
         metadata.manifest_node === 'Host-3' ||
