@@ -40,6 +40,7 @@ export class Watch {
   #due: number[] | null = null;
   /** True if the registry may have recorded an event about itself since the last `take`. */
   #hasClusterNews = false;
+  #startsOver = false;
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
 
@@ -82,6 +83,10 @@ export class Watch {
   take(): NextEvents | Promise<NextEvents | null> {
     if (this.#failure) throw this.#failure;
     this.#hasClusterNews = false;
+    if (this.#startsOver) {
+      this.#startsOver = false;
+      return Promise.resolve(null);
+    }
     const revisions = this.#due;
     if (!revisions) return this.#catchUp();
     this.#due = [];
@@ -116,9 +121,15 @@ export class Watch {
     this.#notify();
   }
 
+  /** Makes the next `take` report that events are missing. */
+  startOver(): void {
+    this.#startsOver = true;
+    this.#notify();
+  }
+
   /** Wakes the watch if it has events to deliver. */
   wake(): void {
-    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews) this.#notify();
+    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews || this.#startsOver) this.#notify();
   }
 
   /**

@@ -17,6 +17,7 @@ import type {
   Instance,
   OpenTermCommand,
   RaiseLevelCommand,
+  RegistryEvent,
   TokenCommand,
   Tombstone,
 } from '../../shared/replicated/machine.ts';
@@ -93,6 +94,8 @@ export class CommandExecutor<Reader = unknown> {
   leaseMs = 0;
   /** The events that the current command has produced since it last yielded. */
   events: Change[] = [];
+  /** The name events of the current entry that got no revision, because the cluster lacks the capability `keptNames`. */
+  readonly unrecorded: RegistryEvent[] = [];
   readonly tokens = new TokenTable();
   readonly nodeInvitations: NodeInvitationTable;
   /** The events of the registry itself. The journal stays empty without the capability `clusterEvents`. */
@@ -485,7 +488,10 @@ export class CommandExecutor<Reader = unknown> {
 
   /** Gives a revision to a change of the environments that have a service or keep its name. */
   #recordName(group: InstanceGroup): void {
-    if (!this.has.keptNames) return;
+    if (!this.has.keptNames) {
+      this.unrecorded.push(nameEventOf(group, this.revision, this.wallMs));
+      return;
+    }
     const event = nameEventOf(group, ++this.revision, this.wallMs);
     this.events.push(event);
     const { service, region } = group;

@@ -18,6 +18,7 @@
 import type { Sliced } from '../../shared/base/slices.ts';
 import { isLoss } from '../../shared/replicated/causes/recorded-reasons.ts';
 import { isEnvironment, isPreview } from '../../shared/replicated/environment-names.ts';
+import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
 import type { EventHeader } from '../../shared/replicated/instance-header.ts';
 import type { KeptName } from '../../shared/replicated/machine.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
@@ -30,6 +31,9 @@ import type { ReadonlyCopies } from './sources/copies.ts';
 const hourMs = 3_600_000;
 export const keptByPreviewMs = hourMs;
 const keptByProductionMs = 7 * 24 * hourMs;
+
+/** In the former release, an instance without a label needed this long beside staging or development. */
+const formerAgeMs = 600_000;
 
 /** At most this many names can have an end. The others belong to listed services, which the quotas limit. */
 export const maxEndingNames = 10_000;
@@ -46,6 +50,7 @@ const labelsOfProduction = ['production', undefined] as const;
 const none: readonly never[] = [];
 
 interface Host {
+  readonly has: Pick<Capabilities, 'keptNames'>;
   readonly wallMs: number;
   readonly leaseMs: number;
   readonly copies: Pick<ReadonlyCopies, 'of' | 'all'>;
@@ -127,10 +132,14 @@ export class KeptNames {
     if (isPreview(environment)) return !registration.datacenter && isLoss(event) && !sizeOfGroup(listed, environment);
     if ((environment ?? 'production') !== 'production') return false;
     // A registration far in the future shows a wrong clock. The age is then unknown, and keeping the name is safe.
-    if (Math.abs(event.atMs - registeredAtMs) >= hourMs) return true;
+    const ageMs = Math.abs(event.atMs - registeredAtMs);
+    const hasRival = () =>
+      this.#inAnyRegion(registration.name, (each) => each.sizeIn('staging') + each.sizeIn('development') > 0);
+    if (environment === 'production') return ageMs >= hourMs || hasRival();
     // A young instance without a label may be a try-out that is about to get its first label.
-    const hasRival = (each: ListedService) => each.sizeIn('staging') + each.sizeIn('development') > 0;
-    return environment === 'production' && this.#inAnyRegion(registration.name, hasRival);
+    if (this.#host.has.keptNames) return ageMs >= hourMs;
+    // A member replays the log of the former release, whose users may since have moved the service to another environment.
+    return ageMs >= formerAgeMs && hasRival();
   }
 
   /** Ends the names that an environment keeps for a service, in all regions. */

@@ -302,6 +302,12 @@ export class RegistryState<Reader = unknown> {
     return leases.changes.length === 0 ? none : leases.changes.splice(0);
   }
 
+  /** Works like `takeLockChanges` for the name events that have no revision during an upgrade. */
+  takeUnrecordedNames(): readonly RegistryEvent[] {
+    const { unrecorded } = this.#executor;
+    return unrecorded.length === 0 ? none : unrecorded.splice(0);
+  }
+
   /** The admin operations, oldest first. */
   get audit(): readonly StoredAuditEntry[] {
     return this.#executor.audit.entries;
@@ -478,6 +484,7 @@ export class RegistryState<Reader = unknown> {
     }
     this.#executor.entryIndex = index;
     this.takeLockChanges();
+    this.takeUnrecordedNames();
     this.#fingerprint.add(index, stamp);
   }
 

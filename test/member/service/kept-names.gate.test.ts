@@ -276,3 +276,27 @@ test('members with other default environments name other visibilities, so that a
   expect([a, b, c]).toEqual([[a?.[0], a?.[0]], [undefined, undefined], a]);
   expect(a?.[0]).toBeDefined();
 });
+
+test('before the level rises, a view gets the whole state when a kept name ends', async () => {
+  const cluster = new MemoryCluster({ featureLevel: 16 });
+  await cluster.start();
+  const stop = new AbortController();
+  onTestFinished(() => {
+    stop.abort();
+    return cluster.stop();
+  });
+  const { registry } = cluster.member(await cluster.leader());
+  for (const each of ['staging', 'production'] as const) await registry.register(instanceIn(each, { permanent: true }));
+  await registry.deregister({ ...crash, id: 'production' });
+  const seen: unknown[] = [];
+  void (async () => {
+    for await (const event of registry.watch(
+      { services: ['web'], initial: true, grouped: true },
+      { signal: stop.signal },
+    ))
+      if ('record' in event) seen.push(event.record.claims);
+  })();
+  await expect.poll(() => seen).toHaveLength(1);
+  await registry.expect({ name: 'web', count: 0 });
+  await expect.poll(() => seen).toEqual([['production', 'staging'], undefined]);
+});

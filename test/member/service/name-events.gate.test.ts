@@ -155,6 +155,16 @@ test('a view that resumes gets no version of an instance before its event', asyn
   expect(await (await member.open({ from }))()).toEqual(['status test alone']);
 });
 
+test('a view that resumes learns of a name event although a group of statuses follows it', async () => {
+  const member = new Watched();
+  member.start('web/second', { environment: 'staging' });
+  member.crashIn('production');
+  const from = member.state.position.revision;
+  member.endName('production');
+  for (const id of ['test', 'second']) member.lapse(`web/${id}`);
+  expect(await (await member.open({ from }))()).toEqual(['status test alone', 'status second alone']);
+});
+
 test('the history shows no name event, in whichever region it is searched', async () => {
   const member = new Watched();
   member.crashIn('production');

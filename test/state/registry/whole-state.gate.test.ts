@@ -18,6 +18,7 @@ import { RandomLog } from './random-commands.ts';
 const skipped = new Set([
   // These fields only live while one entry is applied.
   'CommandExecutor.events',
+  'CommandExecutor.unrecorded',
   'CommandExecutor.#packer',
   'CommandExecutor.routine',
   'CommandExecutor.#actor',

@@ -49,6 +49,13 @@ test.each([
   expect([claimsIn(throughSnapshot(state)), claimsIn(state, 'local')]).toEqual([claims, '']);
 });
 
+test.each([
+  ['a service that has moved keeps working', `start live, wait ${2 * hour}, stop live, ${staging}`, 'staging'],
+  ['an outage beside staging keeps its name', `start live, ${staging}, wait 900, crash live`, kept],
+])('in the log of 0.9.0, %s', (_, script, claims) => {
+  expect(claimsIn(raise(released(script)).state)).toBe(claims);
+});
+
 test('an invalid line loses only its own claim', () => {
   onTestFinished(tolerateGuardedErrors());
   const { state } = withClaims(staging, () => [{ claim: 'kept', environment: 'moon' }, { claim: 'kept' }]);
