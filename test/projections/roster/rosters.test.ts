@@ -258,7 +258,7 @@ test('a lease time with a fraction of a millisecond leaves the first snapshot af
   expect(throughSnapshot(stage.state).rosters.of('web')[0]?.usual).toBe(1);
 });
 
-test('production's verdict counts its instances with and without the label', () => {
+test("production's verdict counts its instances with and without the label", () => {
   run('ab');
   run('cde', { environment: 'production' });
   stage.crash('web/c');
