@@ -8,6 +8,9 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
     'test/process/cluster/follower-reads.gate.test.ts',
     'test/process/cluster/faults.gate.test.ts',
   ],
+  'Two linearizable lookups by one caller that show the same revision return the same instances': [
+    'test/state/registry/kept-names/revisions.gate.test.ts',
+  ],
   'A stale read reports how old its data can be at most': [
     'test/process/cluster/follower-reads.gate.test.ts',
     'test/member/log/stored-state.gate.test.ts',

@@ -2,6 +2,7 @@ import type { Entry } from '../../src/consensus/raft/types.ts';
 import { emptyState } from '../../src/projections/roster/projected-state.ts';
 import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../src/state/registry/commands.ts';
+import { groupOfNameEvent } from '../../src/state/registry/name-events.ts';
 import type { RegistryCapture } from '../../src/state/registry/snapshot.ts';
 import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';
 
@@ -70,7 +71,7 @@ export class Journal {
     this.#entries.push(entry);
     const { command, stamp } = decodeCommand(entry.data);
     const outcome = this.state.apply(entry.index, entry.data);
-    for (const event of outcome.events) this.#record(event, entry.index, atMs);
+    for (const event of outcome.events) if (!groupOfNameEvent(event)) this.#record(event, entry.index, atMs);
     this.#events.push(...outcome.events);
     if (command.type === 'heartbeats' && outcome.result.type === 'heartbeats') {
       const { leases } = outcome.result;
@@ -115,7 +116,7 @@ export class Journal {
     const firstRevision = this.#events[0]?.revision ?? 0;
     for (let position = Math.max(0, revision + 1 - firstRevision); position < this.#events.length; position++) {
       const event = this.#events[position];
-      if (event && isWanted(event)) return event;
+      if (event && !groupOfNameEvent(event) && isWanted(event)) return event;
     }
     return null;
   }

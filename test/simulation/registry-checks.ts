@@ -2,6 +2,7 @@ import type { Entry, RaftStatus } from '../../src/consensus/raft/types.ts';
 import { maxTickCreditMs, vouchMs } from '../../src/member/context/settings.ts';
 import type { Instance, RegistryEvent } from '../../src/shared/replicated/machine.ts';
 import { requestIdOf } from '../../src/state/registry/commands.ts';
+import { groupOfNameEvent } from '../../src/state/registry/name-events.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';
 import { ServingTime } from './serving-time.ts';
 import { checkTraffic } from './traffic-checks.ts';
@@ -122,11 +123,13 @@ export class RegistryChecks {
     if (command.type === 'open-term') this.#checkOpening(command.coldStart, entry, proposal);
     this.#checkUnreported(index);
     if (command.type !== 'expire') return;
-    for (const { type, instance } of applied.outcome.events) this.#checkExpiry(index, type, instance, proposal);
+    for (const { type, instance } of applied.outcome.events.filter((event) => !groupOfNameEvent(event)))
+      this.#checkExpiry(index, type, instance, proposal);
   }
 
   #checkEvents({ command, outcome, index }: JournalEntry): void {
     for (const event of outcome.events) {
+      if (groupOfNameEvent(event)) continue;
       const { instance, type } = event;
       if (beginsLease(event)) {
         if (instance.leaseId <= this.#lastLeaseId) {

@@ -3,6 +3,7 @@ import { emptyState, type ProjectedState, restoringState } from '../../../src/pr
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { Command, RegistryEvent } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand } from '../../../src/state/registry/commands.ts';
+import { groupOfNameEvent } from '../../../src/state/registry/name-events.ts';
 import { Disturbances } from '../disturbances.ts';
 import { captureIn, type Host, Hosts } from '../hosts.ts';
 import type { SimulatedRandom } from '../random.ts';
@@ -45,7 +46,9 @@ export class Region {
   *newEvents(): Generator<readonly [Command, RegistryEvent]> {
     for (const { index, kind, data } of this.#log.newEntries()) {
       if (kind === 'membership') this.#state.skip(index);
-      else for (const event of this.#state.apply(index, data).events) yield [decodeCommand(data).command, event];
+      else
+        for (const event of this.#state.apply(index, data).events)
+          if (!groupOfNameEvent(event)) yield [decodeCommand(data).command, event];
     }
   }
 
