@@ -51,6 +51,6 @@ export function troubleClauses(overview: Overview): readonly TroubleClause[] {
 
 function hasProduction({ environments = [] }: Overview): boolean {
   return environments.some(
-    ({ environment, services, problems }) => environment === 'production' && (services > 0 || problems > 0),
+    ({ environment, services = 0, problems }) => environment === 'production' && (services > 0 || problems > 0),
   );
 }

@@ -39,7 +39,10 @@ export async function findCausesOfCalls(
   let chain = await searchFrom(sinceMs);
   // One instance can have failed for long before the failures spread to its siblings, with a cause of their own.
   const old = steady.filter(({ instance }) => (listedOf(instance)?.registeredAtMs ?? sinceMs) < sinceMs);
-  const spreadMs = Math.max(sinceMs, ...old.map((each) => onsetMsOf(each.instance, Date.parse(each.since), callReports)));
+  const spreadMs = Math.max(
+    sinceMs,
+    ...old.map((each) => onsetMsOf(each.instance, Date.parse(each.since), callReports)),
+  );
   if (chain.length === 0 && spreadMs > sinceMs) chain = await searchFrom(spreadMs);
   // Nothing that happened after the beginning is a suspect for it.
   const release = own

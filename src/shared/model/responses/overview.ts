@@ -30,7 +30,7 @@ export interface SearchHit {
 export interface EnvironmentState {
   readonly environment: Environment;
   /** Number of services that have an instance in it, without the members and the nodes. */
-  readonly services: number;
+  readonly services?: number | undefined;
   /** Number of its own services that are in trouble. */
   readonly problems: number;
 }

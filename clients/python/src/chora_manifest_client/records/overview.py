@@ -68,7 +68,7 @@ class EnvironmentState(TypedDict):
 
     environment: str
     #: Number of services that have an instance in it, without the members and the nodes.
-    services: int
+    services: NotRequired[int]
     #: Number of its own services that are in trouble.
     problems: int
 

@@ -136,7 +136,9 @@ const problem = shape(
 
 const environmentState = shape('EnvironmentState', 'An environment or a preview that has an instance or a problem.', {
   environment,
-  services: count.describe('Number of services that have an instance in it, without the members and the nodes.'),
+  services: count
+    .optional()
+    .describe('Number of services that have an instance in it, without the members and the nodes.'),
   problems: count.describe('Number of its own services that are in trouble.'),
 });
 
