@@ -6,7 +6,7 @@ import { buildPackage } from '../released-packages/packages.ts';
 import { type Difference, differencesOf, fieldsOf, fits, type Pattern } from './differences.ts';
 import { listedDifferences } from './listed-differences.ts';
 import { masked } from './masks.ts';
-import { type Side, startSide } from './side.ts';
+import { noteChanges, type Side, startSide } from './side.ts';
 import type { Step } from './steps.ts';
 import { isVarying } from './varying.ts';
 
@@ -55,11 +55,13 @@ export class Comparison {
   /** @returns the response of this build */
   async send<Result>(step: Step<Result>): Promise<Result> {
     const { title, isRead } = step;
+    const hasIndexOfKeys = /\/(kv|txn|session)\b/.test(title);
     // After the first fault, the test fails anyway, and need not wait for further reports.
     const untilMs = performance.now() + (isRead && this.#faults.size === 0 ? processPatienceMs : 0);
     for (;;) {
       const responses = await Promise.all([step.send(this.sides[0]), step.send(this.sides[1])]);
-      const [released, built] = this.sides.map((side, at) => masked(responses[at], side));
+      await Promise.all(this.sides.map(noteChanges));
+      const [released, built] = this.sides.map((side, at) => masked(responses[at], { ...side, hasIndexOfKeys }));
       const found = differencesOf({ title, request: step.text, path: '', released, built }, isVarying);
       const differences = found.map((each) => ({ ...each, responses: { released, built } }));
       const unlisted = differences.filter((each) => !listedDifferences.some((listed) => fits(listed, each)));

@@ -14,17 +14,29 @@ const randomTexts: readonly (readonly [form: RegExp, mask: string])[] = [
   [/(?<=\(invitation )[0-9a-f]{12}/, '<id>'],
 ];
 
-function maskedNumber(number: number, key: string, { origin, ports }: Side): string | number {
+/** The keys and the sessions have an index of their own, which no name event moves. */
+type Masking = Side & { readonly hasIndexOfKeys: boolean };
+
+function maskedNumber(
+  number: number,
+  key: string,
+  { origin, changes, ports, hasIndexOfKeys }: Masking,
+): string | number {
+  // The release has no name events, so only the changes of instances count.
+  const counted = (offset: number) =>
+    offset > 0 ? [...changes].filter((each) => each <= origin.revision + offset).length : offset;
   const isNear = (first: number) => Math.abs(number - first) < mostChanges;
   // These numbers count the entries of the log, and a member decides by time how many heartbeats share an entry.
   if (isNear(origin.revision) && /^(leader|fencing)_token$/.test(key)) return '<entry>';
-  if (isNear(origin.revision)) return `<revision ${number - origin.revision}>`;
-  if (isNear(origin.index) && indexKeys.test(key)) return `<index ${number - origin.index}>`;
+  if (isNear(origin.revision) && key.endsWith('lease_id')) return `<lease ${number - origin.revision}>`;
+  if (isNear(origin.index) && indexKeys.test(key) && hasIndexOfKeys) return `<index ${number - origin.index}>`;
+  if (isNear(origin.revision)) return `<revision ${counted(number - origin.revision)}>`;
+  if (isNear(origin.index) && indexKeys.test(key)) return `<index ${counted(number - origin.index)}>`;
   const port = Object.keys(ports).find((name) => ports[name] === number);
   return port ? `<${port} port>` : number;
 }
 
-function maskedText(text: string, key: string, side: Side): string {
+function maskedText(text: string, key: string, side: Masking): string {
   const name = text.length >= 16 && [...side.chosen].find(([, value]) => value === text)?.[0];
   if (name) return `<${name}>`;
   return randomTexts
@@ -36,7 +48,7 @@ function maskedText(text: string, key: string, side: Side): string {
 }
 
 /** Replaces times, ports and the values that a member has chosen. Revisions and indexes count from the test's beginning. */
-export function masked(value: unknown, side: Side, key = ''): unknown {
+export function masked(value: unknown, side: Masking, key = ''): unknown {
   if (typeof value === 'number') return maskedNumber(value, key, side);
   if (typeof value === 'string') return maskedText(value, key, side);
   if (Array.isArray(value)) return value.map((each) => masked(each, side, key));

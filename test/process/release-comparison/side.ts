@@ -26,8 +26,10 @@ export interface Side {
   readonly caFile: string | undefined;
   /** The ports of the member, and those that are reserved for a program in front of it and for a service. */
   readonly ports: Readonly<Record<string, number>>;
-  /** Each cluster begins with another revision and another index of Consul, and counts on in the same way. */
+  /** Each cluster begins with another revision and another index of Consul. */
   readonly origin: { readonly revision: number; readonly index: number };
+  /** The revisions after the origin at which an instance has changed. The other revisions belong to name events. */
+  readonly changes: Set<number>;
   /** The values that this member has chosen and that later requests repeat, such as lease ids and secrets. */
   readonly chosen: Map<string, string | number>;
 }
@@ -69,7 +71,17 @@ export async function startSide(root: string, options: Readonly<Record<string, s
   const member = { url, dispatcher, grpc: session, xds: session, dnsPort: dns };
   const ports = { rest, grpc, peer, dns, front, frontXds, frontDns, service };
   const origin = await originOf(member);
-  return { root, member, entrance: member, token: adminToken, caFile, ports, origin, chosen: new Map() };
+  return {
+    root,
+    member,
+    entrance: member,
+    token: adminToken,
+    caFile,
+    ports,
+    origin,
+    changes: new Set(),
+    chosen: new Map(),
+  };
 }
 
 /** Saves the CA that the build's own command prints. @returns the path of the file */
@@ -88,4 +100,15 @@ async function originOf(entrance: Entrance): Promise<Side['origin']> {
     what: 'the member to list itself',
   });
   return { revision, index: Number((await get('/v1/health/state/any')).headers['x-consul-index']) };
+}
+
+/** Brings `changes` up to date. */
+export async function noteChanges({ member, origin, changes }: Side): Promise<void> {
+  for (let limit = 5, known = false; !known; limit *= 10) {
+    const path = `/v1/history?datacenter=*&include_environment=*&limit=${Math.min(limit, 1_000)}`;
+    const { body } = await sendHttp(member, adminToken, { method: 'GET', path });
+    const revisions: number[] = body.changes.map(({ revision }: { revision: number }) => revision);
+    known = revisions.length < limit || revisions.some((each) => changes.has(each));
+    for (const revision of revisions) if (revision > origin.revision) changes.add(revision);
+  }
 }

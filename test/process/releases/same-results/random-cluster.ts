@@ -92,7 +92,8 @@ export class RandomCluster {
     const { state } = this.#twins;
     const { term, featureLevel } = state.position;
     const { command } = decodeCommand(this.#general.next(state));
-    if (command.type === 'raise-level') return { ...command, featureLevel: featureLevel - this.#random.integer(2) };
+    if (command.type === 'raise-level')
+      return { type: command.type, featureLevel: featureLevel - this.#random.integer(2) };
     if (command.type === 'open-term') return { ...command, term: term + 1 };
     if (command.type === 'expire') return { ...command, term: this.#random.integer(10) === 0 ? term - 1 : term };
     return command;
