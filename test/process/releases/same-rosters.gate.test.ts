@@ -18,11 +18,15 @@ import { type Build, importBuild } from '../../state/registry/recorded-logs/buil
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
+/** The release stores its claims between the rosters. This build converts them to kept names, and aligns none of them. */
+const withoutClaims = (lines: readonly object[]): unknown[] => lines.filter((line) => !('claim' in line)).map(plain);
+
 function atReleasedLevel(bytes: Uint8Array): Uint8Array {
   const { requestId, stamp, command } = decodeCommand(bytes);
   if (levelOf(command) > latestReleasedLevel) return encodeCommand('', { type: 'advance-clock' }, stamp);
   const isTooNew = 'featureLevel' in command && Number(command.featureLevel) > latestReleasedLevel;
-  return isTooNew ? encodeCommand(requestId ?? '', { ...command, featureLevel: latestReleasedLevel }, stamp) : bytes;
+  const lowered = { ...command, featureLevel: latestReleasedLevel, keptNames: undefined };
+  return isTooNew ? encodeCommand(requestId ?? '', lowered, stamp) : bytes;
 }
 
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
@@ -53,7 +57,7 @@ test.each(seeds)('each build opens the rosters of the other one whole (seed %i)'
   runMixed(seed, (old, own) => {
     const ofRelease = inOneGo(old.capturing());
     const opened = stateOf(decodeCapture(Buffer.concat([...released.encodeCapture(ofRelease)])));
-    expect(plain(captureOf(opened).rosters)).toEqual(expect.arrayContaining(plain(ofRelease.rosters) as unknown[]));
+    expect(plain(captureOf(opened).rosters)).toEqual(expect.arrayContaining(withoutClaims(ofRelease.rosters)));
 
     const decoder = new released.CaptureDecoder();
     decoder.push(bytesOf(captureOf(own)));
@@ -69,7 +73,11 @@ test.each(seeds)('one alignment by either build makes the rosters equal, and tim
       const bytes = encodeCommand('', command, { ...stamp, wallMs: stamp.wallMs + laterMs });
       for (const state of [old, own]) state.apply(state.appliedIndex + 1, bytes);
     };
-    const expectEqual = () => expect(own.rostersAt(own.appliedIndex)).toEqual(old.rostersAt(old.appliedIndex));
+    const rostersOf = (state: ProjectedState) => ({
+      lines: new Set(withoutClaims(inOneGo(state.capturing()).rosters)),
+      bytes: state.rostersAt(state.appliedIndex)?.bytes,
+    });
+    const expectEqual = () => expect(rostersOf(own)).toEqual(rostersOf(old));
     // The members ignore an alignment from the very millisecond of an `expect`.
     apply({ type: 'advance-clock' }, 1);
     const alignment = (++rounds % 2 ? old : own).alignmentOf(0, 1);
