@@ -217,9 +217,11 @@ export class KeptNames {
     if (this.#movesCallers(name)) this.#announce(name);
   }
 
-  /** No lookup depends on a group unless the service has an instance with another label. */
+  /** No lookup depends on a group unless the service has an instance in another environment. */
   #movesCallers({ service, environment }: InstanceGroup): boolean {
-    return this.#inAnyRegion(service, (listed) => listed.size > sizeOfGroup(listed, environment));
+    const labels = (environment ?? 'production') === 'production' ? labelsOfProduction : [environment];
+    const sizeInside = (listed: ListedService) => labels.reduce((sum, label) => sum + sizeOfGroup(listed, label), 0);
+    return this.#inAnyRegion(service, (listed) => listed.size > sizeInside(listed));
   }
 
   /** @param knownEndMs the end of a name that was kept earlier */

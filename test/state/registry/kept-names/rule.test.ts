@@ -111,9 +111,14 @@ test("a kept name is part of the state's hash, and a damaged one refuses the sna
   expect(() => throughSnapshot(damaged)).toThrow("the name 'web' is kept by the invalid environment 'moon'");
 });
 
-test.each(['', 'production', 'staging', preview])('a service with only the label "%s" needs no name event', (own) => {
+test.each([
+  ['', ''],
+  ['', 'production'],
+  ['staging', 'staging'],
+  [preview, preview],
+])('a service with only the labels "%s" and "%s" needs no name event', (own, other) => {
   const before = new Incidents().state.position.revision;
-  const { state } = play(`start a ${own}, start b ${own}, wait ${hour}, crash b, expire a, wait ${8 * day}`);
+  const { state } = play(`start a ${own}, start b ${other}, wait ${hour}, crash b, expire a, wait ${8 * day}`);
   expect([state.position.revision - before, state.keptNames.all()]).toEqual([4, []]);
 });
 
