@@ -51,6 +51,6 @@ export const previewMutations: readonly Mutation[] = [
     file: 'src/member/membership/level-keeper.ts',
     search: 'replacesNames && !this.#hasAppliedLog',
     replacement: 'false',
-    caughtBy: [{ test: 'test/member/service/kept-names.gate.test.ts', named: 'when the level rises' }],
+    caughtBy: [{ test: 'test/member/membership/level-keeper.test.ts' }],
   },
 ];
