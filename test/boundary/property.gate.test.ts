@@ -91,7 +91,7 @@ test.each(seeds)(
     const site = await startSite();
     const [history, random] = [new History(site), new SimulatedRandom(`boundary ${seed}`)];
     const { check, restartRegistry } = await openCallers(site, history);
-    for (let count = 1; count <= (isLongRun ? 60 : 30); count++) {
+    for (let count = 1; count <= 60; count++) {
       await (count % 25 === 0 ? restartRegistry() : history.step(random));
       await check();
     }

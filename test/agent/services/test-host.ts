@@ -99,7 +99,8 @@ export class TestHost {
       if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
       if (!(this.member || this.relay) || signal?.aborted) throw new NoMemberError('The members are down.');
       if (this.isUnsupported) return { status: 501, headers: {}, body: 'Manifest does not support this endpoint.' };
-      const asking = this.relay?.(request) ?? ask(this.member?.url + path, token || null, method, body, {}, this.#pool);
+      const asking =
+        this.relay?.(request) ?? askUnpaused(this.member?.url + path, token || null, method, body, {}, this.#pool);
       this.#pending.add(asking);
       const response = await asking.finally(() => this.#pending.delete(asking));
       const text = typeof response.body === 'string' ? response.body : JSON.stringify(response.body);
@@ -145,5 +146,13 @@ export class TestHost {
   async statuses(): Promise<Record<string, string>> {
     const checks: Record<string, string>[] = await this.atMember(`health/node/${this.config.nodeName}`);
     return Object.fromEntries(checks.map(({ CheckID, Status }) => [CheckID, Status]));
+  }
+}
+
+/** A busy machine can stall the member in this process. It then refuses a write, and the host's virtual time must not see that. */
+async function askUnpaused(...request: Parameters<typeof ask>): ReturnType<typeof ask> {
+  for (;;) {
+    const response = await ask(...request);
+    if (!JSON.stringify(response.body)?.includes('This process was paused')) return response;
   }
 }

@@ -155,5 +155,6 @@ export function standingOf(truth: Truth, place: Place): Standing {
 /** Returns whether a process has started behind a cut that still lasts, and its predecessor had deregistered before that cut. */
 export function hasStartedUnheard(place: Place): boolean {
   const cutMs = place.unbrokenSinceMs(['cut']);
-  return !place.service.isHosted && place.since(cutMs, ['stopped']).some(({ fromMs }) => fromMs < cutMs);
+  if (cutMs === Infinity || place.service.isHosted) return false;
+  return place.since(cutMs, ['stopped']).some(({ fromMs }) => fromMs < cutMs);
 }
