@@ -29,7 +29,7 @@ import type { InstanceGroup } from './name-events.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
 
 const hourMs = 3_600_000;
-export const keptByPreviewMs = hourMs;
+const keptByPreviewMs = hourMs;
 const keptByProductionMs = 7 * 24 * hourMs;
 
 /** In the former release, an instance without a label needed this long beside staging or development. */

@@ -163,3 +163,10 @@ test("the gRPC client reads an inventory, because it chooses by itself, and omit
 test("a gateway's long poll of /instances is an inventory", async () => {
   expect(numbersIn((await get(apis.gateway, 'web/instances?index=1&wait=1s')).body)).toEqual([1, 2, 3, 4]);
 });
+
+test('a lookup of production that omits an unlabelled instance names the header that finds it', async () => {
+  await register(20, 'ledger', undefined);
+  const { status, body } = await get(apis.url, 'ledger?environment=production');
+  expect([status, body.message]).toEqual([404, expect.stringContaining('X-Manifest-Own-Environment: production')]);
+  expect((await get(apis.url, 'ledger', within('production'))).body).toMatchObject({ id: 'at-20' });
+});
