@@ -2,7 +2,7 @@ import type { Access, LoadPlan, LoadResult, Request } from './load/load.ts';
 import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
 import { digits } from './report/table.ts';
-import type { Column, Row, Stage } from './scenario.ts';
+import type { Column, Row, Stage, StageSettings } from './scenario.ts';
 import type { System } from './systems/system.ts';
 
 /** Which members are asked, each by an equal share. */
@@ -37,8 +37,12 @@ export interface Case {
   readonly contenders: readonly Contender[];
   /** The contender that the ratios refer to. By default, there is a ratio to each etcd that is asked without TLS. */
   readonly reference?: Contender | undefined;
-  /** How long each contender has this load before its first round, if not for the usual time of its system. */
-  readonly firstWarmUpMs?: number;
+  /** Each contender gets this many requests before its first round. The default depends on `inFlight`. */
+  readonly warmUpRequests?: number;
+  /** A round ends after this many requests instead of a time, so that all systems stay equally warm and equally full. */
+  readonly requestsPerRound?: number;
+  /** The case measures the first requests of new members, so it has a single round and no warm-up. */
+  readonly isCold?: boolean;
 }
 
 const throughputColumns: readonly Column[] = [
@@ -87,10 +91,13 @@ const cutOffRuns = 2;
 const ownRequests = 64;
 
 /**
- * In the first round of a case, its code has yet to be compiled: three members on two cores need
- * seconds for that. They also finish the snapshot of the case before.
+ * Before the first round of a case, Node.js must compile its code. A warm-up of a fixed time would leave a slower system or
+ * machine colder, so all systems get this many requests for each one that is in flight.
  */
-const usualFirstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
+const warmUpRequestsPerPlace = 200;
+
+/** A load of a fixed number of requests ends after this time at the latest. */
+const countedLoadLimitMs = 600_000;
 
 export type Round = Readonly<Record<string, number>>;
 
@@ -134,7 +141,7 @@ async function measureCases(
   measured: Measurements,
 ): Promise<void> {
   for (const one of cases) {
-    for (let round = 0; round < rounds; round++) {
+    for (let round = 0; round < (one.isCold ? 1 : rounds); round++) {
       // Forwards and backwards in turn, so that neither always follows the other.
       for (const contender of round % 2 === 0 ? one.contenders : one.contenders.toReversed()) {
         const { values, generator } = await measureUnderOneLeader(stage, one, contender, round === 0);
@@ -208,7 +215,7 @@ async function measureUnderOneLeader(
       (found) => ({ found }),
       (error: Error) => ({ error }),
     );
-    if ((await system.term()) === term || attempt === maxAttempts) {
+    if ((await system.term()) === term || attempt === maxAttempts || one.isCold) {
       if ('error' in measured) throw measured.error;
       return measured.found;
     }
@@ -216,29 +223,42 @@ async function measureUnderOneLeader(
   }
 }
 
+type Length = Pick<LoadPlan, 'durationMs' | 'requests'>;
+
+/** Each round follows a short warm-up, because its system was stopped until then. The first round also follows a long one. */
+function lengthsOf(settings: StageSettings, one: Case, isFirst: boolean): { warmUps: Length[]; round: Length } {
+  const { inFlight, warmUpRequests = warmUpRequestsPerPlace * inFlight, requestsPerRound, isCold } = one;
+  const counted = (requests: number): Length => ({ requests, durationMs: countedLoadLimitMs });
+  const [short, round] = requestsPerRound
+    ? [counted(requestsPerRound / 10), counted(requestsPerRound)]
+    : [{ durationMs: settings.warmUpMs }, { durationMs: settings.durationMs }];
+  if (isCold) return { warmUps: [], round };
+  return { warmUps: isFirst && warmUpRequests > 0 ? [counted(warmUpRequests), short] : [short], round };
+}
+
 /** One run with one system: the others are stopped meanwhile. */
 async function measure(
   stage: Stage,
-  { inFlight, via, firstWarmUpMs }: Case,
+  one: Case,
   contender: Contender,
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
+  const { inFlight, via } = one;
   const { system, operationsPerRequest = 1 } = contender;
   const request = { ...contender.request, access: contender.access ?? system.access };
   const targets = await targetsOf(system, request.kind, via);
-  const { warmUpMs, durationMs } = stage.settings;
-  const load = (forMs: number) =>
-    stage.load({ targets, request, inFlight, durationMs: forMs, numbers: contender.numbers() });
+  const { warmUps, round } = lengthsOf(stage.settings, one, isFirst);
+  const load = (length: Length) => stage.load({ targets, request, inFlight, ...length, numbers: contender.numbers() });
   const handledBefore = await system.handled();
   const revisionBefore = await system.revision();
-  const compiling = isFirst ? await load(firstWarmUpMs ?? usualFirstWarmUpMs[system.name]) : null;
-  const warmedUp = await load(warmUpMs);
+  let requests = 0;
+  for (const warmUp of warmUps) requests += (await load(warmUp)).operations;
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());
-  const result = await load(durationMs);
+  const result = await load(round);
   const cpu = cpuSecondsOf(system.pids()) - cpuBefore;
-  const slack = cutOffRuns * inFlight + (compiling ? inFlight : 0);
-  const requests = (compiling?.operations ?? 0) + warmedUp.operations + result.operations;
+  const slack = cutOffRuns * inFlight;
+  requests += result.operations;
   if (request.kind === 'rest' || request.call === 'unary') {
     const handled = await system.handled();
     expectBetween(

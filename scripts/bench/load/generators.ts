@@ -47,7 +47,8 @@ export class Generators {
     const { request } = plan;
     if (request.kind === 'rest') {
       const restPlan = plan as LoadPlan & { readonly request: RestRequest };
-      return this.#hasWrk ? runWrk(restPlan, this.#directory) : this.#own.run(restPlan);
+      const fitsWrk = this.#hasWrk && plan.requests === undefined;
+      return fitsWrk ? runWrk(restPlan, this.#directory) : this.#own.run(restPlan);
     }
     const grpcPlan = plan as LoadPlan & { readonly request: GrpcRequest };
     return this.#hasH2load && isFixed(grpcPlan) ? runH2load(grpcPlan, this.#directory) : this.#own.run(grpcPlan);

@@ -42,7 +42,7 @@ const disappearance = (key: string, unit = 'ms'): Pair => failover(key, unit, 'm
 /** etcd is fastest if its keep-alives go directly to the leader. */
 const heartbeatsAtLeader: Pair = ['heartbeats', 'streams at the leader', 'one a message', 'keep-alive', rate];
 const lookups: Pair = ['lookups', 'linearizable', 'gRPC', 'range', rate];
-const registrations: Pair = ['registrations', '256 in flight', 'gRPC', 'grant and put', rate];
+const registrations: Pair = ['registrations', 'first rounds', 'gRPC', 'grant and put', rate];
 const restart = (key: string, unit: string): Pair => ['restart', 'all members killed', 'lookup', 'range', key, unit];
 const resume = (key: string): Place => ['300 watches resume', 'manifest', 'watch', key];
 const calm: Place = ['until calm, last round', 'manifest', 'heartbeat', 'cpuSinceStart'];
@@ -116,8 +116,15 @@ const rates: PageTable = {
       rate,
     ]),
     alone('heartbeats on 64 streams, 100 in a message', 'heartbeats', ['streams', 'manifest', '100 a message', rate]),
+    beside('registrations (etcd: a put without a lease)', ['registrations', 'first rounds', 'gRPC', 'put', rate]),
+    beside('registrations at cold members (etcd: a lease grant and a put)', [
+      'registrations',
+      'cold',
+      'gRPC',
+      'grant and put',
+      rate,
+    ]),
     beside('registrations (etcd: a lease grant and a put)', registrations),
-    beside('registrations (etcd: a put without a lease)', ['registrations', '256 in flight', 'gRPC', 'put', rate]),
     beside('registrations at warm members (etcd: a lease grant and a put)', [
       'registrations',
       'warm',

@@ -50,7 +50,7 @@ async function measure(stage: Stage, { instances, members, replicas }: (typeof s
   const memory = Math.max(...pids.map(residentBytesOf)) / 2 ** 20;
   const name = `${instances.toLocaleString('en-US')} instances`;
   const contenders = await contendersOf(stage, [system], instances, ...loads);
-  const rows = await compare(stage, [{ name, inFlight: 256, via: 'all', contenders }]);
+  const rows = await compare(stage, [{ name, inFlight: 256, via: 'all', contenders, warmUpRequests: 20_000 }]);
   // After a load, members take snapshots and collect garbage.
   await sleep(idleSeconds * 1_000);
   const before = cpuSecondsOf(pids);

@@ -14,8 +14,8 @@ import type { System } from '../systems/system.ts';
 const settleMs = 120;
 
 /** Before its first round, a system hands several locks over without that pause, so that Node.js compiles the code. */
-const firstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
 const warmUpLocks = 10;
+const warmUpHandoversPerLock = 270;
 
 type Round = Record<'p50Ms' | 'p99Ms' | 'handovers', number>;
 
@@ -64,9 +64,9 @@ async function measure({ settings, signal }: Stage, system: System, isFirstRound
     const side = () => Promise.all(connections.map(lockClients[system.name]));
     const sides = [await side(), await side()] as const;
     const pairs = sides[0].flatMap((holder) => sides[1].map((next) => [holder, next] as const));
-    const repeat = async (name: string, pauseMs: number, goesOn: () => boolean) => {
+    const repeat = async (name: string, pauseMs: number, goesOn: (handovers: number) => boolean) => {
       const times: number[] = [];
-      while (goesOn()) {
+      while (goesOn(times.length)) {
         signal.throwIfAborted();
         for (const [holder, next] of pairs) times.push(await handOver(name, holder, next, pauseMs));
       }
@@ -77,7 +77,7 @@ async function measure({ settings, signal }: Stage, system: System, isFirstRound
       return () => performance.now() < untilMs;
     };
     if (isFirstRound) {
-      const isCold = during(firstWarmUpMs[system.name]);
+      const isCold = (handovers: number) => handovers < warmUpHandoversPerLock;
       await Promise.all(Array.from({ length: warmUpLocks }, (_, i) => repeat(`warm-up-${i}`, 0, isCold)));
     }
     await repeat('bench', settleMs, during(settings.warmUpMs));

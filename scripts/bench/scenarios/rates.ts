@@ -3,6 +3,7 @@ import { type Case, compareInBothOrders, withFurtherRatios } from '../compare.ts
 import { contendersOf, type Load } from '../contenders.ts';
 import { type Fleets, longLeases, startFleets } from '../fleets.ts';
 import { recordBytes, recordTolerance } from '../records.ts';
+import { digits } from '../report/table.ts';
 import { further, type Scenario, type Stage } from '../scenario.ts';
 import { seed } from '../seed.ts';
 import * as workloads from '../workloads.ts';
@@ -10,8 +11,10 @@ import * as workloads from '../workloads.ts';
 const instances = 1_000;
 const inFlight = 256;
 
-/** After this time under load, the members have compiled their code, and their heaps have grown. */
-const longWarmUpMs = 30_000;
+const registrationsPerRound = 5_000;
+
+/** After this many registrations, the members have compiled their code, and their heaps have grown. */
+const warmingRegistrations = 50_000;
 
 export const heartbeat: Load = {
   operation: 'gRPC',
@@ -124,7 +127,7 @@ export const heartbeats = rates(
 export const registrations = rates(
   'registrations',
   'Registrations of new instances',
-  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader. For the warm case, the same members then get ${longWarmUpMs / 1_000} s of the load before the first round, and keep all records.`,
+  `A record has ${recordBytes.least} to ${recordBytes.most} bytes as JSON. A registration in etcd is a lease grant, followed by a put of the same JSON with that lease. A put alone stores a key that never expires. No id or key is used twice. The load goes to all members, and single requests go to the leader. Both systems get the same numbers of registrations, and keep all records. The cold case measures the first ${digits(registrationsPerRound)} of new members, once. The first rounds follow, each with as many. The warm case begins after ${digits(warmingRegistrations)} more.`,
   async (stage) => {
     const contenders = await beside(
       stage,
@@ -136,16 +139,12 @@ export const registrations = rates(
       ],
     );
     const withLeases = contenders.filter(({ operation }) => operation !== put.operation);
+    const full = { inFlight, via: 'all', contenders: withLeases, requestsPerRound: registrationsPerRound } as const;
     return [
-      { name: `${inFlight} in flight`, inFlight, via: 'all', contenders },
+      { ...full, name: 'cold', isCold: true },
+      { ...full, name: 'first rounds', contenders, warmUpRequests: 0 },
+      { ...full, name: 'warm', warmUpRequests: warmingRegistrations },
       ...further<Case>(stage, { name: 'one at a time', inFlight: 1, via: 'leader', contenders }),
-      ...further<Case>(stage, {
-        name: 'warm',
-        inFlight,
-        via: 'all',
-        contenders: withLeases,
-        firstWarmUpMs: longWarmUpMs,
-      }),
     ];
   },
 );
