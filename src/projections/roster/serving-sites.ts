@@ -2,7 +2,7 @@ import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import { isServing } from '../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../shared/replicated/drains/addresses.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
 import { shortSite } from './footprint.ts';
 import { type Occupant, Places } from './places.ts';
 
@@ -18,6 +18,8 @@ interface Registered {
 
 interface Serving extends Registered {
   readonly versionHash: number;
+  readonly leaseId: number;
+  readonly registration: RegistrationHeader;
 }
 
 /** Only the instances count that have registered at `fromMs` or later, or else at `untilMs` or earlier. */
@@ -33,6 +35,7 @@ export const anyTime: TwinTimes = { fromMs: -Number.MAX_VALUE };
 
 const lateness = ({ of }: Registered): number => of.registeredAtMs;
 const earliness = ({ of }: Registered): number => -of.registeredAtMs;
+const byLease = { recencyOf: ({ leaseId }: Serving): number => leaseId };
 const greatestHash = ({ versionHash }: Serving): number => versionHash;
 const leastHash = ({ versionHash }: Serving): number => -versionHash;
 
@@ -58,15 +61,27 @@ export class ServingSites {
   }
 
   hasOtherThan(occupant: Occupant, filter: TwinFilter = anyTime): boolean {
-    if (this.#scans++ < maxScans) return this.#scan(occupant, filter);
+    if (this.#scans++ < maxScans) return this.#scan(occupant).some((each) => passes(each, filter));
     const index = this.#index ?? this.#buildIndex();
     if ('fromMs' in filter) return hasTwinIn(index, occupant, filter);
     const hash = hashOfText(filter.exceptVersion);
     return index.hasOtherThan(occupant, greatestHash, hash + 1) || index.hasOtherThan(occupant, leastHash, 1 - hash);
   }
 
-  /** Parses only the addresses that contain the host of the site. */
-  #scan({ id, site = '' }: Occupant, filter: TwinFilter): boolean {
+  /** Returns the registration of the other id at the site of an occupant that has the newest lease. */
+  newestBeside(occupant: Occupant): RegistrationHeader | undefined {
+    if (this.#scans++ < maxScans)
+      return [...this.#scan(occupant)].sort((one, other) => one.leaseId - other.leaseId).at(-1)?.registration;
+    const index = this.#index ?? this.#buildIndex();
+    const own = index.get(occupant.id);
+    index.delete(occupant.id);
+    const newest = index.newest(occupant.site);
+    if (own) index.set(own);
+    return newest?.registration;
+  }
+
+  /** Yields the other ids that serve at a site. It parses only the addresses that contain the host of the site. */
+  *#scan({ id, site = '' }: Occupant): Generator<InstanceHeader> {
     // A site that was replaced by its hash shows no host, and each address contains the empty text.
     const host = hostOfSite(site) ?? '';
     // Compiling a regular expression for each host would cost many times more than the scan of a small service.
@@ -74,22 +89,23 @@ export class ServingSites {
     for (const instance of this.#listed()) {
       const { registration } = instance;
       if (registration.id === id || registration.mayHaveAddressWith?.(pattern) === false) continue;
-      if (isServing(instance) && passes(instance, filter) && shortSite(siteOfHeader(instance)) === site) return true;
+      if (isServing(instance) && shortSite(siteOfHeader(instance)) === site) yield instance;
     }
-    return false;
   }
 
   #buildIndex(): Places<Serving> {
-    this.#index = new Places();
+    this.#index = new Places(byLease);
     for (const instance of this.#listed())
       if (isServing(instance)) this.set(instance, shortSite(siteOfHeader(instance)));
     return this.#index;
   }
 
   /** @param site is `undefined` if the instance does not serve, or has no address */
-  set({ registration: { id, version }, registeredAtMs }: InstanceHeader, site: string | undefined): void {
+  set({ registration, registeredAtMs, leaseId }: InstanceHeader, site: string | undefined): void {
+    const { id, version } = registration;
     if (site === undefined) this.#index?.delete(id);
-    else this.#index?.set({ of: { id, site, registeredAtMs }, versionHash: hashOfText(version) });
+    else
+      this.#index?.set({ of: { id, site, registeredAtMs }, versionHash: hashOfText(version), leaseId, registration });
   }
 }
 

@@ -19,6 +19,7 @@ import { membersService } from '../../shared/replicated/members-service.ts';
 import { standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment } from '../../shared/replicated/records.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
+import { certainFailuresOf } from '../roster/crash-loops.ts';
 import { hasClearedFailure, isGone, isLost, type Roster } from '../roster/roster.ts';
 import type { Census } from './census.ts';
 import { describingAbsence } from './facts/boundary.ts';
@@ -175,7 +176,7 @@ export class Mentions {
 /** Drains have lines of their own, so a loss counts only if something else has contributed to it. */
 function isNotable(verdict: EnvironmentVerdict, roster?: Roster): boolean {
   const { serving, served_before = 0, starting, failure, vacancies = [] } = verdict;
-  const failures = roster?.failureSeries.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
+  const failures = roster?.failureSeries.flatMap(certainFailuresOf).length ?? 0;
   const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
   const hasStopped = serving === 0 && vacancies.every((each) => each.kind === 'planned' && !isLost(each));
   const isFinishedJob = hasStopped && !(roster && hasClearedFailure(roster));

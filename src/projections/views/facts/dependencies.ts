@@ -7,6 +7,7 @@ import { namedEnvironmentOf, serves, type Verdict, verdictText } from '../../../
 import type { MetadataHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import { certainFailuresOf } from '../../roster/crash-loops.ts';
 import { coveringVerdict, environmentOfVerdict, isInTrouble, nodeAmong, verdictSeenBy } from '../subject.ts';
 import type { Verdicts } from '../verdict/index.ts';
 import { rosterIn } from '../verdict/shortage.ts';
@@ -115,7 +116,7 @@ function describeTrouble(scene: Scene, verdict: EnvironmentVerdict): State {
 /** A dependency that serves can have failed a moment ago, and it can be down if nothing would notice its failure. */
 function describeServing({ rosters, nowMs, verdict: own }: Scene, name: string, verdict: Verdict): State | undefined {
   const failureSeries = rosterIn(rosters.of(name), verdict)?.failureSeries ?? [];
-  const failedMs = Math.max(0, ...failureSeries.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
+  const failedMs = Math.max(0, ...failureSeries.flatMap(certainFailuresOf).map(({ atMs }) => atMs));
   const word = verdict.state === 'presumed' ? verdictText(verdict) : 'up';
   if (failedMs > nowMs - shortlyMs) return { ...phrase`${word}, after a failure at ${timeOf(failedMs)}`, isOver: true };
   return own.needs_attention && (verdict.not_checked || verdict.state === 'presumed')

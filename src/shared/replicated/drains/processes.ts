@@ -58,6 +58,18 @@ export function isCompared(instance: Described): boolean {
   return !isHosted || instance.metadata[checkTargetsKey] !== undefined;
 }
 
+/** Whether `isNextId` can be true for a registration. A host agent marks each id but the first one at an address. */
+export function mayBeNextId(own: Registration): boolean {
+  return own.compat !== undefined && isCompared(own) && serverOf(own) === undefined;
+}
+
+/** Whether a new id continues the process of an earlier id at its site. With `one_id_per_address`, every new id does. */
+export function isNextId(own: Registration, earlier: Registration): boolean {
+  if (own.metadata[checkTargetsKey] === replacingTargets) return earlier.compat?.consul.hosted !== undefined;
+  const process = processOf(own);
+  return process !== undefined && process === processOf(earlier);
+}
+
 /** Returns the target of a check with its header `Host`, by which a proxy can choose between processes. */
 export function describeTarget({ target, headers = {} }: Pick<Check, 'target' | 'headers'>): string {
   const [, host] = Object.entries(headers).find(([name]) => name.toLowerCase() === 'host') ?? [];
