@@ -263,9 +263,10 @@ function messagesOf(writes: readonly PendingWrite[], appliedIndex: number): Forw
   return messages;
 }
 
-/** All attempts of an update with an idempotency key have the same request id. Each is based on another revision. */
+/** All attempts of a conditional write with an idempotency key have the same request id. Each is based on another read. */
 function isOtherAttempt(applied: Command, own: ClientCommand): boolean {
-  return applied.type === 'register' && own.type === 'register' && applied.updatesRevision !== own.updatesRevision;
+  if (applied.type !== 'register' || own.type !== 'register') return false;
+  return applied.updatesRevision !== own.updatesRevision || applied.replaces !== own.replaces;
 }
 
 /**

@@ -95,9 +95,26 @@ export class LocalCompat implements CompatService {
     return this.#listedNames.of(consulName);
   }
 
-  async register(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {
+  async register(
+    body: RegistrationBody,
+    compat: Compat,
+    options: WriteOptions,
+    read?: Registration | null,
+  ): Promise<void> {
     const registration = await this.#parseAndVet(body, compat, options);
-    this.#logNameWarnings(await this.#parts.registrations.register(registration, body.lease_id, options));
+    const { registrations } = this.#parts;
+    const writing =
+      read === undefined
+        ? registrations.register(registration, body.lease_id, options)
+        : registrations.replace(read ?? this.#foreignHolderOf(registration), registration, body.lease_id, options);
+    this.#logNameWarnings(await writing);
+  }
+
+  /** Returns an instance that has the native id, but that `find` overlooks because it is not this service of Consul's API. */
+  #foreignHolderOf({ name, id, compat }: Registration): Registration | undefined {
+    const listed = this.#context.state.catalog.find(name, id)?.registration;
+    const [own, other] = [compat?.consul, listed?.compat?.consul];
+    return other && other.agent === own?.agent && other.id === own.id && !other.hosted ? undefined : listed;
   }
 
   async validate(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {

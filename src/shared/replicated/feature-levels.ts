@@ -142,6 +142,8 @@ export const levelFor = {
   guardedIds: 17,
   /** Kept names are replicated state, and a change of the environments that have or keep a name has a revision. */
   keptNames: 17,
+  /** A registration that was derived from the listed one applies only while that one is still listed. */
+  conditionalRegistrations: 17,
 };
 
 /** Says for each capability whether a cluster has it. */

@@ -74,6 +74,11 @@ export interface RegisterCommand extends Bounded {
   readonly updatesRevision?: number | undefined;
   /** The client's last lease id. The command is refused with `lease_mismatch` if the instance has a newer lease. */
   readonly leaseId?: number | undefined;
+  /**
+   * The digest of the registration from which this one was derived. If another one is listed by now, nothing happens, and the
+   * sender reads again. It needs the capability `conditionalRegistrations`.
+   */
+  readonly replaces?: string | undefined;
 }
 
 export interface HeartbeatsCommand {

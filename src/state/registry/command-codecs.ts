@@ -44,6 +44,7 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
     readonly validateDependencies: boolean;
     readonly updatesRevision: number;
     readonly leaseId: number;
+    readonly replaces?: string;
   };
   readonly heartbeats?: { readonly leaseIdDeltas: readonly number[] };
   readonly deregister?: {

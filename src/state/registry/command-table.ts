@@ -33,20 +33,23 @@ const table: Table = {
   register: {
     field: 'register',
     level: levelFor.instances,
-    levelOfContent: ({ registration }) => levelOfRegistration(registration),
-    toWire: ({ registration, validateDependencies, updatesRevision = 0, leaseId = 0 }) => ({
+    levelOfContent: ({ registration, replaces }) =>
+      replaces ? levelFor.conditionalRegistrations : levelOfRegistration(registration),
+    toWire: ({ registration, validateDependencies, updatesRevision = 0, leaseId = 0, replaces }) => ({
       registrationJson: Buffer.from(registrationToJson(registration)),
       validateDependencies,
       updatesRevision,
       leaseId,
+      ...(replaces && { replaces }),
     }),
-    fromWire: ({ registrationJson, validateDependencies, updatesRevision, leaseId }, { actor, within }) => ({
+    fromWire: ({ registrationJson, validateDependencies, updatesRevision, leaseId, replaces }, { actor, within }) => ({
       type: 'register',
       registration: registrationFromJson(registrationJson.toString()),
       validateDependencies,
       updatesRevision: updatesRevision || undefined,
       leaseId: leaseId || undefined,
       actor,
+      ...(replaces && { replaces }),
       ...(within && { within }),
     }),
     // An update of a source's instance enters the log, so that the state machine refuses it with the name of the source.

@@ -33,6 +33,7 @@ import type {
   Tombstone,
 } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
+import { digestOf } from '../../shared/replicated/stored/registration-digest.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { instanceOf } from './catalog/packed-registration.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';
@@ -127,9 +128,10 @@ export class InstanceLifecycle {
 
   /** Lists an instance with a new lease. An update is a registration too, but it keeps the lease. */
   register(command: RegisterCommand): CommandResult {
-    const { registration, leaseId, updatesRevision } = command;
+    const { registration, leaseId, updatesRevision, replaces } = command;
     const listed = this.#catalog.find(registration.name, registration.id);
     if (updatesRevision !== undefined && listed?.revision !== updatesRevision) return { type: 'done' };
+    if (replaces !== undefined && replaces !== digestOf(listed?.registration)) return { type: 'done' };
     // An old process that registers again must not take the id from its successor.
     const isOutdated = listed && leaseId !== undefined && leaseId < listed.leaseId;
     if (isOutdated && !this.#features.outranks(registration, listed)) return leaseMismatch(listed);

@@ -11,6 +11,7 @@ import { isRestart } from '../../../shared/model/drains/drained-instance.ts';
 import { environmentRefusalError, outsideEnvironments } from '../../../shared/model/environment-errors.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../shared/model/nodes/hosted.ts';
 import { agentResumed, isStored } from '../../../shared/model/nodes/hosted-results.ts';
+import { isOvertaken, maxAttempts } from '../../../shared/model/overtaken.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { ownedBySource } from '../../../shared/model/sources/source-errors.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
@@ -32,9 +33,6 @@ import { beginMaintenance } from '../nodes/hosted-maintenance.ts';
 import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
 import { removeReplacedCopy } from './replaced-copies.ts';
-
-/** How often a write is tried while other writes change the same instance. */
-export const maxAttempts = 10;
 
 /** The parts of a registration that decide whether it takes its id from a preview. */
 interface Claim extends Pick<Registration, 'id' | 'metadata'> {
@@ -288,7 +286,7 @@ export class ConsulAgent {
   }
 
   /**
-   * Reads, changes and writes a service. If another registration has changed the service in between, it begins again.
+   * Reads, changes and writes a service. If another write has changed the service in between, it begins again.
    * @param claim is given for a registration, which also replaces what updates have changed, unless it is an import
    */
   async #change(
@@ -299,7 +297,8 @@ export class ConsulAgent {
   ): Promise<void> {
     const keepsUpdates = (service: ConsulDefinition) => !claim || importMarkOf(service) !== undefined;
     for (let attempt = 1; ; attempt++) {
-      const before = await this.#find(kind, id, this.#options, this.#agent, claim);
+      const listed = await this.#compat.find(consulKey(this.#agent, kind, id), this.#options);
+      const before = this.#changeable(listed, kind, id, this.#options, claim);
       refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
       if (!service) return;
@@ -314,6 +313,7 @@ export class ConsulAgent {
           before && !isRenamed ? { ...body, lease_id: before.leaseId } : body,
           compat,
           this.#optionsFor(body.name),
+          replacedBy(body, listed),
         );
         // The instance with the old name is removed last, so that it stays if the new registration is refused.
         if (isRenamed) await this.remove(before);
@@ -321,7 +321,7 @@ export class ConsulAgent {
       } catch (error) {
         if (error instanceof RegistryError && error.field?.startsWith('ttl')) throw ttlOutOfRange();
         await this.#explainRefusal(error, kind, id);
-        if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
+        if (!isOvertaken(error) || attempt === maxAttempts) throw error;
       }
     }
   }
@@ -382,6 +382,16 @@ export class ConsulAgent {
     claim?: Claim,
   ): Promise<Instance | undefined> {
     const instance = await this.#compat.find(consulKey(agent, kind, id), options);
+    return this.#changeable(instance, kind, id, options, claim);
+  }
+
+  #changeable(
+    instance: Instance | undefined,
+    kind: 'service' | 'check',
+    id: string,
+    options: ServedOptions,
+    claim?: Claim,
+  ): Instance | undefined {
     if (!instance) return undefined;
     const { registration } = instance;
     // A stale read can show an old environment, so only the write itself may refuse because of it.
@@ -466,10 +476,17 @@ function ttlOutOfRange(): RegistryError {
   return new RegistryError('validation_error', message);
 }
 
+/** Returns the argument `read` of `CompatService.register`. A write under another name replaces nothing that was read. */
+function replacedBy({ name, id }: InstanceKey, listed: Instance | undefined): Registration | null | undefined {
+  if (!listed) return null;
+  const { registration } = listed;
+  return registration.name === name && registration.id === id ? registration : undefined;
+}
+
 function quoted(id: string): string {
   return JSON.stringify(id.slice(0, 600));
 }
 
-export function hasCode(error: unknown, ...codes: readonly RegistryError['code'][]): boolean {
+function hasCode(error: unknown, ...codes: readonly RegistryError['code'][]): boolean {
   return error instanceof RegistryError && codes.includes(error.code);
 }

@@ -14,6 +14,7 @@ import { invalid } from '../../../shared/consul/fields.ts';
 import { toDefinition } from '../../../shared/consul/mapping.ts';
 import { mayChange } from '../../../shared/model/access/write-rights.ts';
 import type { CompatService, ListingView } from '../../../shared/model/consul/compat-service.ts';
+import { isOvertaken, maxAttempts } from '../../../shared/model/overtaken.ts';
 import type { ServedOptions } from '../../../shared/model/service.ts';
 import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { keyOfExternalNode, keyOfNode, nodeDetailsOf, nodeOf } from '../../../shared/replicated/consul/compat.ts';
@@ -26,7 +27,7 @@ import { isHidden } from '../access/hidden-instances.ts';
 import { instancesOfNode } from '../nodes/belongings.ts';
 import { findNode } from '../nodes/node-names.ts';
 import type { Permissions, Services } from '../operation-context.ts';
-import { ConsulAgent, hasCode, maxAttempts } from './consul-agent.ts';
+import { ConsulAgent } from './consul-agent.ts';
 
 /** These keys only ask consul-esm to run the checks of a node. Members do that anyway, so a request can do without them. */
 const optionalMeta: readonly string[] = ['external-node', 'external-probe'];
@@ -176,9 +177,10 @@ export class ConsulCatalog {
       if (!node || isSameNode(before, node)) return;
       const { body, compat } = toNodeRegistration(node);
       try {
-        return await this.#compat.register(listed ? { ...body, lease_id: listed.leaseId } : body, compat, options);
+        const leased = listed ? { ...body, lease_id: listed.leaseId } : body;
+        return await this.#compat.register(leased, compat, options, listed?.registration ?? null);
       } catch (error) {
-        if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
+        if (!isOvertaken(error) || attempt === maxAttempts) throw error;
       }
     }
   }

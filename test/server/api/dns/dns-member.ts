@@ -11,7 +11,10 @@ import { createRestServer } from '../../../../src/server/api/rest/server.ts';
 import { readOptions } from '../../../../src/server/config/options.ts';
 import { compatOf, settingsOf } from '../../../../src/server/serve-member.ts';
 import { systemRandom } from '../../../../src/shared/base/runtime/system-facilities.ts';
+import { scopeOfService } from '../../../../src/shared/consul/members-alias.ts';
 import type { Probes } from '../../../../src/shared/model/checks/probes.ts';
+import type { ListingView } from '../../../../src/shared/model/consul/compat-service.ts';
+import type { Registration } from '../../../../src/shared/replicated/records.ts';
 import { MovableClock } from '../../../../src/testing/movable-clock.ts';
 import { freePorts } from '../../../harness/cluster.ts';
 import { call } from '../../../harness/rest.ts';
@@ -132,4 +135,18 @@ export async function serveDns(member: Member, allowed: readonly string[] = [], 
     },
     close: () => server.close(),
   };
+}
+
+const registrationsView: ListingView<readonly Registration[]> = {
+  key: 'stored registrations',
+  *make(instances) {
+    yield;
+    return instances.map(({ registration }) => registration);
+  },
+  bytesOf: () => 0,
+};
+
+/** Returns the registrations of a service with the secrets that reads hide. */
+export async function storedAt(member: Member, name: string): Promise<readonly Registration[]> {
+  return (await member.registry.compat.listing(scopeOfService(name), registrationsView, {})).value;
 }
