@@ -13,6 +13,9 @@ import { checkRegionExists } from './regions/region-filters.ts';
 import { bytesPerSearchedService } from './response-memory.ts';
 import type { Watching } from './watching.ts';
 
+/** Estimates the time that encoding and sending a response take, from the estimate of its memory. */
+const msToRespond = (bytes: number): number => 0.01 + bytes / 1_000_000;
+
 /** Decides when a read may search the state, and when it must give up. */
 export class SearchWaits {
   readonly #context: MemberContext;
@@ -53,6 +56,27 @@ export class SearchWaits {
     if (!catalog.isTidy) await this.#scheduler.inSlices(catalog.tidying(), requester);
     if (!this.#readiness.isReady(options)) await this.#readiness.ready(options);
     return this.waitInLaneAfter(options.reserve?.(bytes()), lane, requester);
+  }
+
+  /**
+   * Works like `waitToSearch` for the lookup of one service, which needs neither sorted services nor the indexes. It calls
+   * `lookUp` synchronously if there is nothing to wait for.
+   */
+  whenMayLookUp<T>(
+    filter: () => InstanceFilter,
+    options: ServedOptions,
+    bytes: () => number,
+    lookUp: (requester: Requester) => Eventually<T>,
+  ): Eventually<T> {
+    if (options.longPoll) return this.waitToSearch(filter, options, bytes, 'request').then(lookUp);
+    const requester = this.requesterOf(options);
+    const proceed = (hasWaited: boolean): Eventually<T> => {
+      const estimate = bytes();
+      const reserving = options.reserve?.(estimate);
+      const mayRun = !reserving && (!hasWaited || this.#scheduler.book('request', msToRespond(estimate)));
+      return mayRun ? lookUp(requester) : this.waitInLaneAfter(reserving, 'request', requester).then(lookUp);
+    };
+    return this.#readiness.isReady(options) ? proceed(false) : this.#readiness.ready(options).then(() => proceed(true));
   }
 
   async waitInLaneAfter(reserving: Eventually<void>, lane: Lane, requester: Requester): Promise<Requester> {

@@ -46,7 +46,10 @@ export async function renewAll(
 ): Promise<HeartbeatsResult> {
   const { registry, metrics } = services;
   try {
-    const result = await renewAllowed(services, instances, options, caller);
+    const isUniform = !variesByService(caller.identity) && !instances.some((each) => caller.refusalToChange(each));
+    const result = await (isUniform
+      ? registry.heartbeats(instances, options)
+      : renewAllowed(services, instances, options, caller));
     if (result.failed.some(({ error }) => error === 'forbidden')) await caller.confirmRights();
     for (const each of result.failed) noteRefusal(registry, options.client, each.error, each);
     const failed = result.failed.filter(({ error }) => error !== 'validation_error');
@@ -66,8 +69,6 @@ async function renewAllowed(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<HeartbeatsResult> {
-  const isUniform = !variesByService(caller.identity) && !instances.some((each) => caller.refusalToChange(each));
-  if (isUniform) return registry.heartbeats(instances, options);
   const { targets, malformed } = parseHeartbeatTargets(instances);
   const refused: HeartbeatFailure[] = [];
   const allowed = targets.filter((target) => {

@@ -29,7 +29,10 @@ export interface Translation {
   readonly check?: (message: Buffer) => void;
   /** True if fields such as `name` are at the top of the request, so that errors must not call them `filter.…`. */
   readonly hasNoFilter?: boolean;
-  /** Serves the call. The call ends with the status OK when this method finishes, or with the error that it throws. */
+  /**
+   * Serves the call, which ends with the status OK when this method finishes, or with the error that it throws.
+   * @returns the response of a method that has only one
+   */
   serve(exchange: Exchange): Eventually<unknown>;
 }
 
@@ -44,10 +47,7 @@ export function unary<Request>(
   operation: Operation,
   respond: (request: Request, call: Call) => Eventually<object>,
 ): Translation {
-  return {
-    operation,
-    serve: (exchange) => andThen(respond(exchange.request(), exchange.call), (response) => exchange.send(response)),
-  };
+  return { operation, serve: (exchange) => respond(exchange.request(), exchange.call) };
 }
 
 /** Defines a method that passes its request unchanged to the operation, and responds with the operation's result. */
@@ -110,7 +110,8 @@ export class Exchange implements CallHandler {
 
   serve(): void {
     const { call, stream } = this;
-    const succeed = () => {
+    const succeed = (response: unknown) => {
+      if (!this.#method.definition.responseStream) stream.send(this.encode(response as object));
       call.setWaitingResponse(0);
       stream.sendStatus({ code: grpcStatus.OK, fields: [{ name: requestIdHeader, value: call.arrival.requestId }] });
     };
@@ -171,13 +172,8 @@ export class Exchange implements CallHandler {
     return response instanceof Uint8Array ? response : this.#method.definition.responseSerialize(response);
   }
 
-  /** Encodes and sends a response. Returns a promise only if the client has yet to read it, like `ServerCall.send`. */
-  send(response: object): Promise<void> | undefined {
-    return this.stream.send(this.encode(response));
-  }
-
   /**
-   * Works like `send`, and counts the response's memory until the client has read it.
+   * Sends a response of a stream. Returns a promise only if the client has yet to read it, and counts its memory until then.
    * @param moreBytes returns the size of other data that stays in memory until then
    */
   sendCounted(response: object, moreBytes = () => 0): Promise<void> | undefined {
@@ -222,11 +218,13 @@ interface RequestWithLists {
  * Refuses filters with very long lists. Many short strings take ten times the memory of their message, and an error
  * that repeats 60,000 types takes 0.4 s to build.
  */
-export function refuseLongLists({ filter = {}, types = [] }: RequestWithLists): void {
-  const { tags = [], services = [], metadata = {} } = filter;
-  if (Math.max(types.length, tags.length, services.length, Object.keys(metadata).length) <= maxServices) return;
+export function refuseLongLists({ filter, types }: RequestWithLists): void {
+  if (!filter && !types) return;
+  const { tags = [], services = [], metadata = {} } = filter ?? {};
+  const typeCount = types?.length ?? 0;
+  if (Math.max(typeCount, tags.length, services.length, Object.keys(metadata).length) <= maxServices) return;
   throw new RegistryError('invalid_parameter', `Use at most ${maxServices} values of one kind in a filter.`, {
-    field: types.length > maxServices ? 'types' : 'filter',
+    field: typeCount > maxServices ? 'types' : 'filter',
   });
 }
 

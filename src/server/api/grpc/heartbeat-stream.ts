@@ -54,7 +54,18 @@ export async function serveHeartbeatStream(pipeline: Pipeline, exchange: Exchang
     const requests = await stream.next(decode, maxWaiting, maxWaitingBytes, 'heartbeat');
     if (requests.length === 0) return false;
     isIdle = false;
-    for (const response of await responsesTo(new Call(pipeline, arrivalOf(stream, false)), requests)) {
+    // One call serves all these requests, so that they take one place in the budget together.
+    const together = new Call(pipeline, arrivalOf(stream, false));
+    let responses: readonly HeartbeatStreamResponse[];
+    try {
+      responses =
+        requests.length === 1
+          ? [await responseTo(together, requests[0] as Received)]
+          : await responsesTo(together, requests);
+    } finally {
+      together.close();
+    }
+    for (const response of responses) {
       // With thousands of failures, a response can have 1 MB. The requests stay in memory until it is read, so they are
       // counted too.
       const taken = exchange.sendCounted(response, () => memoryOfBody(requests));
@@ -73,49 +84,48 @@ export async function serveHeartbeatStream(pipeline: Pipeline, exchange: Exchang
   if (stream.isEnded) processScheduler.backlog.dropped();
 }
 
-/** @param call one call for all requests, so that they take one place in the budget together */
-async function responsesTo(call: Call, requests: readonly Received[]): Promise<HeartbeatStreamResponse[]> {
-  const failed = (thrown: unknown): HeartbeatStreamResponse => ({
-    renewed: 0,
-    failed: [],
-    error: toErrorDetail(call.explain(thrown), call.arrival.requestId),
-  });
-  const responseTo = async (request: Received) => {
-    try {
-      if (request instanceof RegistryError) throw request;
-      if (!request.single) return await call.run(operations.heartbeats, request);
-      if (request.instances.length > 0) {
-        throw new RegistryError('validation_error', 'single and instances cannot be combined. Send two requests.', {
-          field: 'single',
-        });
-      }
-      const { leader_token } = await call.run(operations.heartbeat, request.single);
-      return { renewed: 1, failed: [], leader_token };
-    } catch (thrown) {
-      return failed(thrown);
-    }
-  };
-  const responsesToJoined = async (joined: JoinedHeartbeats, count: number): Promise<HeartbeatStreamResponse[]> => {
-    if (count === 0) return [];
-    try {
-      return joined.split(await call.run(operations.heartbeats, { instances: joined.instances }));
-    } catch (thrown) {
-      return Array(count).fill(failed(thrown));
-    }
-  };
+function failedResponse(call: Call, thrown: unknown): HeartbeatStreamResponse {
+  return { renewed: 0, failed: [], error: toErrorDetail(call.explain(thrown), call.arrival.requestId) };
+}
+
+async function responseTo(call: Call, request: Received): Promise<HeartbeatStreamResponse> {
   try {
-    if (requests.length === 1) return await Promise.all(requests.map(responseTo));
-    const joined = new JoinedHeartbeats(call.limits.heartbeatsPerRequest);
-    const areJoined = requests.map(
-      (each) => !(each instanceof RegistryError || each.single) && joined.add(each.instances),
-    );
-    const others = requests.filter((_, position) => !areJoined[position]);
-    const [together, alone] = await Promise.all([
-      responsesToJoined(joined, requests.length - others.length),
-      Promise.all(others.map(responseTo)),
-    ]);
-    return areJoined.map((isJoined) => (isJoined ? together : alone).shift() as HeartbeatStreamResponse);
-  } finally {
-    call.close();
+    if (request instanceof RegistryError) throw request;
+    if (!request.single) return await call.run(operations.heartbeats, request);
+    if (request.instances.length > 0) {
+      throw new RegistryError('validation_error', 'single and instances cannot be combined. Send two requests.', {
+        field: 'single',
+      });
+    }
+    const { leader_token } = await call.run(operations.heartbeat, request.single);
+    return { renewed: 1, failed: [], leader_token };
+  } catch (thrown) {
+    return failedResponse(call, thrown);
   }
+}
+
+async function responsesToJoined(
+  call: Call,
+  joined: JoinedHeartbeats,
+  count: number,
+): Promise<HeartbeatStreamResponse[]> {
+  if (count === 0) return [];
+  try {
+    return joined.split(await call.run(operations.heartbeats, { instances: joined.instances }));
+  } catch (thrown) {
+    return Array(count).fill(failedResponse(call, thrown));
+  }
+}
+
+async function responsesTo(call: Call, requests: readonly Received[]): Promise<HeartbeatStreamResponse[]> {
+  const joined = new JoinedHeartbeats(call.limits.heartbeatsPerRequest);
+  const areJoined = requests.map(
+    (each) => !(each instanceof RegistryError || each.single) && joined.add(each.instances),
+  );
+  const others = requests.filter((_, position) => !areJoined[position]);
+  const [together, alone] = await Promise.all([
+    responsesToJoined(call, joined, requests.length - others.length),
+    Promise.all(others.map((request) => responseTo(call, request))),
+  ]);
+  return areJoined.map((isJoined) => (isJoined ? together : alone).shift() as HeartbeatStreamResponse);
 }

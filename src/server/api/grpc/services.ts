@@ -92,10 +92,11 @@ export function registryMethods(pipeline: Pipeline): Translations {
     return { limitBytes: heartbeatsBodyBytes, check };
   };
   return {
-    Register: unary<Registration>(operations.register, async (request, call) => {
+    Register: unary<Registration>(operations.register, (request, call) => {
       const registration = request.version ? request : { ...request, version: undefined };
-      const { result, warnings } = await call.run(operations.register, registration);
-      return warnings.length > 0 ? { ...result, warnings } : result;
+      return andThen(call.run(operations.register, registration), ({ result, warnings }) =>
+        warnings.length > 0 ? { ...result, warnings } : result,
+      );
     }),
     Heartbeat: plain(operations.heartbeat),
     Heartbeats: { ...plain(operations.heartbeats), ...batchesIn('manifest.v1.HeartbeatsRequest') },

@@ -98,6 +98,16 @@ export class Scheduler {
   }
 
   /**
+   * Works like `isFree` for one of many callers that a shared promise has woken. They all ask before the first of them has
+   * finished, so the time that each will need is taken from this iteration in advance.
+   */
+  book(lane: Lane, expectedMs: number): boolean {
+    if (!this.isFree(lane)) return false;
+    this.#untilMs = (this.#untilMs as number) - expectedMs;
+    return true;
+  }
+
+  /**
    * Runs the work now if the lane is free, and otherwise in a later iteration of the event loop.
    * @param bytes the size of the data that the work has to process
    */
