@@ -10,6 +10,7 @@ import type { ResignCommand } from '../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../shared/replicated/queries/catalog-queries.ts';
 import { isRenewal } from '../../shared/replicated/sources/source-commands.ts';
 import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
+import { memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import type { RegistryState } from '../../state/registry/registry-state.ts';
 
@@ -132,7 +133,7 @@ const table: { readonly [C in ClientCommand as C['type']]: RuleEntry<C> } = {
     share: shares.ordinary,
     memoryShare: 1,
     subjectOf: ({ registration }) => instanceOf(registration),
-    memoryOf: ({ registration }) => bytesPerCommand + memoryOf(registration),
+    memoryOf: ({ registration }) => bytesPerCommand + memoryOfHeader(registration),
   },
   deregister: {
     ...small,

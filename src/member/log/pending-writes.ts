@@ -7,7 +7,7 @@ import { type ClientCommand, encodeCommand } from '../../state/registry/commands
 import { isAttemptAfter } from '../../state/registry/drains/attempts.ts';
 import { errorFrom, noLeader, outcomeUnknown, overloaded } from './call-errors.ts';
 import type { CallLimits, LogProgress, Resolvers } from './call-types.ts';
-import { ruleOf } from './command-rules.ts';
+import { type Rule, ruleOf } from './command-rules.ts';
 import { maxEntriesMissed } from './proposals.ts';
 import type { AppliedWrite } from './replicated-log.ts';
 
@@ -26,6 +26,7 @@ interface PendingWrite {
   readonly id: string;
   readonly callers: Resolvers<CommandResult>[];
   readonly command: ClientCommand;
+  readonly rule: Rule<ClientCommand>;
   readonly bytes: Uint8Array;
   readonly memoryBytes: number;
   readonly submittedMs: number;
@@ -73,14 +74,15 @@ export class PendingWrites {
 
   add(command: ClientCommand, timeoutMs: number, caller: Resolvers<CommandResult>, requestId?: string): void {
     const id = requestId ?? `${this.#bootId}-${(this.#requests++).toString(36)}`;
-    const memoryBytes = ruleOf(command).memoryOf(command);
+    const rule = ruleOf(command);
+    const memoryBytes = rule.memoryOf(command);
     // A client repeated its request while the first one is in progress.
     const earlier = this.#writes.get(id);
     if (earlier) {
       earlier.callers.push(caller);
       return;
     }
-    if (!this.#hasRoom(command, memoryBytes)) {
+    if (!this.#hasRoom(rule, memoryBytes)) {
       caller.fail(overloaded());
       return;
     }
@@ -89,6 +91,7 @@ export class PendingWrites {
       id,
       callers: [caller],
       command,
+      rule,
       bytes: encodeCommand(id, command),
       memoryBytes,
       submittedMs: nowMs,
@@ -103,8 +106,7 @@ export class PendingWrites {
     this.#usedBytes += memoryBytes;
   }
 
-  #hasRoom(command: ClientCommand, memoryBytes: number): boolean {
-    const { share, memoryShare } = ruleOf(command);
+  #hasRoom({ share, memoryShare }: Rule<ClientCommand>, memoryBytes: number): boolean {
     const { maxPendingWrites, maxPendingBytes } = this.#limits;
     if (this.#writes.size >= maxPendingWrites * share) return false;
     return this.#writes.size === 0 || this.#usedBytes + memoryBytes <= maxPendingBytes * memoryShare;
@@ -125,7 +127,7 @@ export class PendingWrites {
     // After a pause, this may run before the next tick.
     const nowMs = this.#clock.monotonicMs();
     for (const write of this.#outgoing) this.#endIfOverdue(write, nowMs);
-    const writes = inSendingOrder(this.#outgoing);
+    const writes = inSendingOrder([...this.#outgoing]);
     this.#outgoing.clear();
     for (const write of writes) {
       write.isSent = true;
@@ -274,10 +276,11 @@ function isOtherAttempt(applied: Command, own: ClientCommand): boolean {
  * deregistrations still find room under load. A write never overtakes an earlier write for the same instance, because a
  * deregistration would then find nothing, and the instance would stay. The same holds for a claim and for a session.
  */
-function inSendingOrder<Write extends { readonly command: ClientCommand }>(writes: Iterable<Write>): Write[] {
+function inSendingOrder(writes: readonly PendingWrite[]): readonly PendingWrite[] {
+  if (writes.every(({ rule }) => rule === writes[0]?.rule)) return writes;
   const lastPriorities = new Map<string, number>();
-  const prioritized = Array.from(writes, (write) => {
-    const { share, subjectOf } = ruleOf(write.command);
+  const prioritized = writes.map((write) => {
+    const { share, subjectOf } = write.rule;
     const subject = subjectOf(write.command);
     if (subject === null) return { write, priority: share };
     const priority = Math.min(share, lastPriorities.get(subject) ?? share);

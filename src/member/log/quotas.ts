@@ -2,6 +2,7 @@ import { memoryBudget, sharesBesideState } from '../../shared/base/runtime/memor
 import type { Finding } from '../../shared/model/advice/findings.ts';
 import { finding } from '../../shared/model/advice/sentences.ts';
 import { type ErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
+import { type RegistrationHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type { Command } from '../../shared/replicated/machine.ts';
 import { membersService } from '../../shared/replicated/members-service.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
@@ -9,10 +10,10 @@ import type { ChangeSourceCommand } from '../../shared/replicated/sources/source
 import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
 import {
   bytesPerIndexedValue,
-  estimateIndexMemory,
   estimateNewIndexMemory,
   shareForUpdates,
 } from '../../shared/replicated/stored/memory-estimate.ts';
+import { indexMemoryOf, memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import type { ClientCommand } from '../../state/registry/commands.ts';
 import { shareOpenToCopies } from '../../state/registry/sources/source-quota.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
@@ -67,9 +68,9 @@ export class Quotas {
    * @returns the most that the registration adds to the state
    * @throws RegistryError `rate_limit_exceeded` when there is no room for this registration
    */
-  check(registration: Registration, reserved: Amount, holder?: Amount): Amount {
+  check(registration: RegistrationHeader, reserved: Amount, holder?: Amount): Amount {
     const listed = this.#context.state.catalog.registrationOf(registration.name, registration.id);
-    const added = listed ? growthOf(registration, listed) : sizeOfRegistration(registration);
+    const added = listed ? growthOf(unpackRegistration(registration), listed) : sizeOfRegistration(registration);
     // Only members register this service. Clients must be able to find the members even while the registry is full.
     if (registration.name === membersService) return added;
     const { limit, used } = this;
@@ -130,7 +131,7 @@ export class Quotas {
   }
 
   /** Forgetting a handover could let two leaders work at once. So the limit keeps out the candidates that could add one. */
-  #checkHandovers({ name, id, confirms_handover }: Registration): void {
+  #checkHandovers({ name, id, confirms_handover }: RegistrationHeader): void {
     const { state } = this.#context;
     if (!confirms_handover || state.rememberedBytes.handovers <= this.#rememberedLimit / 4) return;
     if (state.catalog.registrationOf(name, id)?.confirms_handover) return;
@@ -211,8 +212,8 @@ function growthOf(registration: Registration, listed: Registration): Amount {
 }
 
 /** The most that a registration can add to the state. */
-export function sizeOfRegistration(registration: Registration): Amount {
-  return { instances: 1, bytes: memoryOf(registration) + estimateIndexMemory(registration) };
+export function sizeOfRegistration(registration: RegistrationHeader): Amount {
+  return { instances: 1, bytes: memoryOfHeader(registration) + indexMemoryOf(registration) };
 }
 
 export function sum(a: Amount, b: Amount, sign: 1 | -1 = 1): Amount {

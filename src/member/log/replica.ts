@@ -201,8 +201,9 @@ export class Replica implements ReplicatedLog, LogProgress {
     const untilMs = this.#context.nowMs() + maxApplyMs;
     while (!this.#isClosed && this.#machine.mayApply) {
       if (this.#applying.next().done) this.#applying = null;
-      if (!this.#applying || this.#context.nowMs() >= untilMs) return;
+      if (!this.#applying || this.#context.nowMs() >= untilMs) break;
     }
+    this.#machine.settle();
   }
 
   *#applyingEach(entries: readonly Entry[]): Sliced<void> {

@@ -51,6 +51,11 @@ export interface StateMachine {
   readonly mayApply: boolean;
   /** Applies the next committed entry, in slices. @returns `null` for an entry that no client has requested */
   applying(entry: Entry): Sliced<AppliedWrite | null>;
+  /**
+   * Passes the changes of consecutive registrations together to the history and the watches. Call it after `applying`,
+   * before anybody else can read the state.
+   */
+  settle(): void;
   /** Replaces the state by the current snapshot. */
   restore(): Promise<void>;
 }

@@ -1,7 +1,6 @@
+import type { InstanceHeader, RegistrationHeader } from '../../shared/replicated/instance-header.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
-import type { Registration } from '../../shared/replicated/records.ts';
-import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../../shared/replicated/stored/memory-estimate.ts';
+import { indexMemoryOf, memoryOfHeader } from '../../state/registry/catalog/packed-registration.ts';
 import { type Amount, nothing, sum } from '../log/quotas.ts';
 
 /**
@@ -14,7 +13,7 @@ const bytesOfCommonIndexEntries = 6_000;
  * Reports that a registration is no longer in progress.
  * @param listed the instance that the state now has under its id, which may come from a later registration
  */
-export type EndRegistration = (listed?: Pick<Instance, 'leaseId' | 'registration'>) => void;
+export type EndRegistration = (listed?: Pick<InstanceHeader, 'leaseId' | 'registration'>) => void;
 
 interface Share {
   readonly client: string;
@@ -47,7 +46,7 @@ export class ClientShares {
    * @param added what the registration adds to the state
    * @returns a function to call when the registration has ended, without an argument if it failed
    */
-  begin(client: string, registration: Registration, added: Amount): EndRegistration {
+  begin(client: string, registration: RegistrationHeader, added: Amount): EndRegistration {
     const share = this.#byClient.get(client) ?? { client, instances: 0, bytes: 0 };
     this.#byClient.set(client, share);
     this.#count(share, registration, 1);
@@ -84,13 +83,13 @@ export class ClientShares {
     this.#byLease.clear();
   }
 
-  #count(share: Share, registration: Registration, sign: 1 | -1): void {
+  #count(share: Share, registration: RegistrationHeader, sign: 1 | -1): void {
     share.instances += sign;
     share.bytes += sign * memoryHeldBy(registration);
     if (share.instances === 0 && this.#byClient.get(share.client) === share) this.#byClient.delete(share.client);
   }
 }
 
-function memoryHeldBy(registration: Registration): number {
-  return memoryOf(registration) + Math.max(0, estimateIndexMemory(registration) - bytesOfCommonIndexEntries);
+function memoryHeldBy(registration: RegistrationHeader): number {
+  return memoryOfHeader(registration) + Math.max(0, indexMemoryOf(registration) - bytesOfCommonIndexEntries);
 }

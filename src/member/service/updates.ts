@@ -2,7 +2,7 @@ import { withRemovedMeta } from '../../shared/model/consul/updated-service.ts';
 import { updated } from '../../shared/model/validation/instance-requests.ts';
 import type { CommandResult, Instance, RegisterCommand } from '../../shared/replicated/machine.ts';
 import { ownerOf, refuseExternalNode, refuseHosted } from '../../shared/replicated/owners.ts';
-import type { InstanceRecord, InstanceUpdate } from '../../shared/replicated/records.ts';
+import type { InstanceRecord, InstanceUpdate, Registration } from '../../shared/replicated/records.ts';
 import { toRecord } from '../../state/registry/catalog/views.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -13,7 +13,11 @@ import { withStoredSecrets } from './writes/hidden-secrets.ts';
 import { withOwningNode } from './writes/owning-node.ts';
 
 /** @throws RegistryError if the command is refused */
-type Submit = (command: RegisterCommand, update: InstanceUpdate, options: WriteOptions) => Promise<CommandResult>;
+type Submit = (
+  command: RegisterCommand<Registration>,
+  update: InstanceUpdate,
+  options: WriteOptions,
+) => Promise<CommandResult>;
 
 /**
  * Updates instances with optimistic concurrency. An update reads the instance, and writes the changed instance only if
@@ -83,7 +87,7 @@ export class Updates {
     { registration: before, revision }: Instance,
     update: InstanceUpdate,
     options: WriteOptions,
-  ): Promise<RegisterCommand> {
+  ): Promise<RegisterCommand<Registration>> {
     const patched = withStoredSecrets(updated(before, update), before);
     const after = update.interfaces && before.origin ? await this.#checks.follow(before, patched, options) : patched;
     const registration = withOwningNode(withRemovedMeta(after, before), options);

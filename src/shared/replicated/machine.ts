@@ -12,6 +12,7 @@ import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './consul/compat.ts';
 import type { Shortfall } from './drains/guard.ts';
 import type { EnvironmentRefusal } from './environment-refusals.ts';
+import type { RegistrationHeader } from './instance-header.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './locks/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
@@ -62,9 +63,10 @@ interface Bounded extends Requested {
   readonly within?: readonly string[] | undefined;
 }
 
-export interface RegisterCommand extends Bounded {
+export interface RegisterCommand<Known extends RegistrationHeader = Registration | RegistrationHeader> extends Bounded {
   readonly type: 'register';
-  readonly registration: Registration;
+  /** A command from the log often has only a row, which is parsed if a rule needs more than its header. */
+  readonly registration: Known;
   /** If true, the command is refused with `dependency_not_found` when a declared dependency is not listed. */
   readonly validateDependencies: boolean;
   /**

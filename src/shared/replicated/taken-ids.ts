@@ -7,6 +7,7 @@
 import { addressOf } from './drains/addresses.ts';
 import { isPreview, isStandard } from './environment-names.ts';
 import { type EnvironmentRefusal, refusalOfMove } from './environment-refusals.ts';
+import type { RegistrationHeader } from './instance-header.ts';
 import type { InstanceKey } from './queries/catalog-queries.ts';
 import { assumedEnvironment, type Registration } from './records.ts';
 import { shownInterfaces } from './secrets.ts';
@@ -17,10 +18,12 @@ export type IdHolder = Pick<Registration, 'interfaces' | 'metadata' | 'permanent
 
 const wildcard = /^(0\.0\.0\.0|\[::\]):/;
 
-const environmentOf = ({ metadata }: IdHolder): string => metadata.environment ?? assumedEnvironment;
+type Labelled = Pick<RegistrationHeader, 'metadata'>;
+
+const environmentOf = ({ metadata }: Labelled): string => metadata.environment ?? assumedEnvironment;
 
 /** Whether a registration may be refused the id of a listed instance. Previews have stricter rules of their own. */
-export function needsFreeId(wanted: IdHolder): boolean {
+export function needsFreeId(wanted: Labelled): boolean {
   return environmentOf(wanted) !== 'production' && !isPreview(environmentOf(wanted));
 }
 

@@ -1,4 +1,5 @@
 import { firstLevel } from '../../shared/replicated/feature-levels.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type {
   Command,
   DeregisterCommand,
@@ -141,7 +142,7 @@ class OldState {
     const before = this.#find(registration);
     if (before) this.#instances.delete(before.leaseId);
     this.#add({
-      registration,
+      registration: unpackRegistration(registration),
       leaseId: now.nextLeaseId++,
       status: 'up',
       registeredAtMs: before?.registeredAtMs ?? now.wallMs,

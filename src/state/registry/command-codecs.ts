@@ -16,6 +16,7 @@ import type {
   SilenceNote,
   SlowPeriod,
 } from '../../shared/replicated/machine.ts';
+import type { Services } from './catalog/logged-rows.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
 import type { WireSourceBodies } from './sources/source-codecs.ts';
@@ -118,9 +119,9 @@ export interface CommandCodec<C extends Command, Field extends keyof WireBodies>
   /** Returns the level that one command needs, for a type that a level above `lowestRunningLevel` extends. */
   readonly levelOfContent?: (command: C) => number;
   readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
-  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: CommandSender) => C;
+  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: CommandSender, services?: Services) => C;
   /** Throws an error if a command from another member must not enter the log. It is `null` for a leader's own commands. */
-  readonly check: C extends LeaderCommand ? null : (command: C) => void;
+  readonly check: C extends LeaderCommand ? null : (command: C, services?: Services) => void;
 }
 
 export type Table = {

@@ -1,10 +1,11 @@
+import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
 import type { CommandRefusal, CommandResult, Instance } from '../../shared/replicated/machine.ts';
 import { formatTimestamp } from './catalog/views.ts';
 
 /** A refusal names at most this many missing dependencies, because the state remembers tens of thousands of results. */
 const maxNamedDependencies = 10;
 
-export function registered(instance: Instance, created: boolean): CommandResult {
+export function registered(instance: InstanceHeader, created: boolean): CommandResult {
   const { registration, status, registeredAtMs, leaseId, revision } = instance;
   const { id, name, version, ttl } = registration;
   return {

@@ -3,16 +3,13 @@
 import type { AuditReport } from '../../shared/replicated/access/audit.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../../shared/replicated/checks/checks.ts';
 import { levelFor } from '../../shared/replicated/feature-levels.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { checkOperations } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, NotedMember, OpenTermCommand } from '../../shared/replicated/machine.ts';
-import { checkSourcedRegistration } from '../../shared/replicated/sources/source-puts.ts';
-import { registrationFromJson, registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
+import { registrationToJson } from '../../shared/replicated/stored/logged-registration.ts';
 import { parseExpectation } from '../../shared/replicated/validation/expectation-request.ts';
-import {
-  checkRegistration,
-  parseHeartbeatTarget,
-  parseResignation,
-} from '../../shared/replicated/validation/validation.ts';
+import { parseHeartbeatTarget, parseResignation } from '../../shared/replicated/validation/validation.ts';
+import { checkLogged, readRegistration, type Services } from './catalog/logged-rows.ts';
 import type { CommandCodec, Table, WireBodies } from './command-codecs.ts';
 import { drainCodecs, maxReasonBytes } from './drains/drain-codecs.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
@@ -36,15 +33,19 @@ const table: Table = {
     levelOfContent: ({ registration, replaces }) =>
       replaces ? levelFor.conditionalRegistrations : levelOfRegistration(registration),
     toWire: ({ registration, validateDependencies, updatesRevision = 0, leaseId = 0, replaces }) => ({
-      registrationJson: Buffer.from(registrationToJson(registration)),
+      registrationJson: Buffer.from(registrationToJson(unpackRegistration(registration))),
       validateDependencies,
       updatesRevision,
       leaseId,
       ...(replaces && { replaces }),
     }),
-    fromWire: ({ registrationJson, validateDependencies, updatesRevision, leaseId, replaces }, { actor, within }) => ({
+    fromWire: (
+      { registrationJson, validateDependencies, updatesRevision, leaseId, replaces },
+      { actor, within },
+      services,
+    ) => ({
       type: 'register',
-      registration: registrationFromJson(registrationJson.toString()),
+      registration: readRegistration(registrationJson, services),
       validateDependencies,
       updatesRevision: updatesRevision || undefined,
       leaseId: leaseId || undefined,
@@ -52,11 +53,7 @@ const table: Table = {
       ...(replaces && { replaces }),
       ...(within && { within }),
     }),
-    // An update of a source's instance enters the log, so that the state machine refuses it with the name of the source.
-    check: ({ registration }) =>
-      registration.source === undefined && registration.reported === undefined
-        ? checkRegistration(registration, registrationToJson(registration))
-        : checkSourcedRegistration(registration),
+    check: ({ registration }, services) => checkLogged(registration, services),
   },
   heartbeats: {
     field: 'heartbeats',
@@ -241,7 +238,7 @@ export const commandTypes = Object.keys(table) as readonly Command['type'][];
 
 /** A codec whose functions the compiler lets take any command. The caller must pass only commands of the codec's type. */
 type AnyCodec = Omit<CommandCodec<Command, keyof WireBodies>, 'check'> & {
-  readonly check: ((command: Command) => void) | null;
+  readonly check: ((command: Command, services?: Services) => void) | null;
 };
 
 export function codecOf(type: Command['type']): AnyCodec {

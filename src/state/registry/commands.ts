@@ -1,5 +1,6 @@
 import { loadCodec } from '../../consensus/log-encoding/load-proto.ts';
 import type { Command, Stamp } from '../../shared/replicated/machine.ts';
+import type { Services } from './catalog/logged-rows.ts';
 import type { ClientCommand, CommandSender, WireBodies } from './command-codecs.ts';
 import { codecOf, commandTypes } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
@@ -73,14 +74,17 @@ export function stamping(stamp: Stamp): (command: Uint8Array) => Uint8Array {
   return (command) => Buffer.concat([bytes, command]);
 }
 
-/** @throws Error when the bytes are not a stamped command that this version knows */
-export function decodeCommand(bytes: Uint8Array): DecodedCommand {
+/**
+ * @param services the listed services, with which a registration shares its row. They change no value of the result
+ * @throws Error when the bytes are not a stamped command that this version knows
+ */
+export function decodeCommand(bytes: Uint8Array, services?: Services): DecodedCommand {
   const wire = codec.decode(bytes);
   if (!wire.stamp) throw new Error('It has no stamp.');
   return {
     requestId: wire.requestId || null,
     stamp: wire.stamp,
-    command: withNodeLimit(decodeWireCommand(wire), wire),
+    command: withNodeLimit(decodeWireCommand(wire, services), wire),
   };
 }
 
@@ -94,7 +98,7 @@ export function requestIdOf(bytes: Uint8Array): string {
  * command, including a member that runs another release.
  * @throws Error or RegistryError if the command must not enter the log
  */
-export function decodeClientCommand(requestId: string, bytes: Uint8Array): ClientCommand {
+export function decodeClientCommand(requestId: string, bytes: Uint8Array, services?: Services): ClientCommand {
   const isLarge = bytes.length > maxCommandBytes && bytes.length <= maxKeysCommandBytes && mayBeLarge(bytes);
   if (bytes.length > maxCommandBytes && !isLarge)
     throw new Error(`It has ${bytes.length} bytes, more than ${maxCommandBytes}.`);
@@ -104,10 +108,10 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
   }
   if (wire.stamp) throw new Error('It has a stamp, which only the leader may add.');
   if ((wire.actor?.length ?? 0) > maxActorCharacters) throw new Error('Its actor is too long.');
-  const command = decodeWireCommand(wire);
+  const command = decodeWireCommand(wire, services);
   const { check } = codecOf(command.type);
   if (check === null) throw new Error(`Only a leader makes commands of type '${command.type}'.`);
-  check(command);
+  check(command, services);
   return withNodeLimit(command, wire) as ClientCommand;
 }
 
@@ -141,10 +145,10 @@ function withNodeLimit(command: Command, { onNode }: WireCommand): Command & Nod
   return onNode ? { ...command, onNode } : command;
 }
 
-function decodeWireCommand(wire: WireCommand): Command {
+function decodeWireCommand(wire: WireCommand, services: Services | undefined): Command {
   for (const { field, fromWire } of codecs) {
     const body = wire[field];
-    if (body) return fromWire(body, requesterOf(wire));
+    if (body) return fromWire(body, requesterOf(wire), services);
   }
   throw new Error('Its type is unknown to this version.');
 }

@@ -1,6 +1,7 @@
 import { crossingOf } from '../../shared/replicated/access/environments.ts';
 import type { EnvironmentRefusal } from '../../shared/replicated/environment-refusals.ts';
 import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type { Command, CommandRefusal, RegisterCommand } from '../../shared/replicated/machine.ts';
 import { needsFreeId, takenIdOf, takesForeignId } from '../../shared/replicated/taken-ids.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
@@ -34,13 +35,15 @@ export function refusalAtBoundary(
 
 /** Refuses a registration that would replace the instance of another environment (`taken-ids.ts`). */
 export function refusalOfTakenId(
-  { registration, updatesRevision, leaseId, within }: RegisterCommand,
+  { registration: header, updatesRevision, leaseId, within }: RegisterCommand,
   catalog: ReadonlyCatalog,
 ): EnvironmentRefusal | null {
   // An update names the listed instance, and may move it to another environment.
-  if (updatesRevision !== undefined || !needsFreeId(registration)) return null;
-  const listed = catalog.find(registration.name, registration.id);
-  if (!listed || !takesForeignId(registration, listed.registration)) return null;
+  if (updatesRevision !== undefined || !needsFreeId(header)) return null;
+  const listed = catalog.find(header.name, header.id);
+  if (!listed) return null;
+  const registration = unpackRegistration(header);
+  if (!takesForeignId(registration, listed.registration)) return null;
   // Two other refusals say more. `lease_mismatch` tells a displaced process to wait for the id, and `forbidden` names the token.
   if (leaseId !== undefined && leaseId < listed.leaseId) return null;
   if (within && crossingOf(within, listed.registration, registration)) return null;

@@ -6,6 +6,7 @@ import {
   maxFurtherEnvironments,
   refusalOfMove,
 } from '../../shared/replicated/environment-refusals.ts';
+import { type RegistrationHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type { CommandRefusal, RegisterCommand } from '../../shared/replicated/machine.ts';
 import { ownerOf } from '../../shared/replicated/owners.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
@@ -31,12 +32,14 @@ function refusalOfListedId(
   const [from, to] = [listed.metadata.environment, registration.metadata.environment];
   const refusal = refusalOfMove(registration, from, to, updatesRevision !== undefined);
   // A host agent reports a change of its own instance that has already happened, so a refusal would keep a wrong record.
-  return refusal && (ownerOf(listed) === 'client' || ownerOf(registration) === 'client') ? refusal : null;
+  return refusal && (ownerOf(listed) === 'client' || ownerOf(unpackRegistration(registration)) === 'client')
+    ? refusal
+    : null;
 }
 
 /** Refuses the first instance in a further environment if its service has reached the limit. */
 export function refusalOfOneMore(
-  { name, id, metadata: { environment } }: Registration,
+  { name, id, metadata: { environment } }: RegistrationHeader,
   catalog: ReadonlyCatalog,
 ): EnvironmentRefusal | null {
   const service = catalog.service(name);

@@ -1,5 +1,9 @@
 import { displacesPreview } from '../../shared/replicated/environment-refusals.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import {
+  type InstanceHeader,
+  type RegistrationHeader,
+  unpackRegistration,
+} from '../../shared/replicated/instance-header.ts';
 import type { CommandRefusal, Instance, RegisterCommand, Tombstone } from '../../shared/replicated/machine.ts';
 import type { Registration } from '../../shared/replicated/records.ts';
 import { takesIdBack } from '../../shared/replicated/taken-ids.ts';
@@ -71,7 +75,7 @@ export class InstanceFeatures implements LifecycleFeatures {
     return refusal && this.#hasRemainsOfPreview(registration) ? null : refusal;
   }
 
-  #refusalOfDependencies({ name, metadata }: Registration): CommandRefusal | null {
+  #refusalOfDependencies({ name, metadata }: RegistrationHeader): CommandRefusal | null {
     const copies = this.#host.has.copiedDependencies ? [...this.#host.copies.all()] : [];
     const isListed = (service: string) =>
       this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
@@ -93,7 +97,7 @@ export class InstanceFeatures implements LifecycleFeatures {
     const maintenance = this.#drains.takeFor(registration, earlier, leaseId);
     if (!replaced) this.#host.sources.displaceCopy(registration.name, registration.id);
     // Results from before a reboot say nothing about the programs that run now.
-    const checked = earlier && isOfOtherBoot(earlier, registration) ? undefined : earlier;
+    const checked = earlier && isOfOtherBoot(earlier, unpackRegistration(registration)) ? undefined : earlier;
     return { replaced, checked, registeredAtMs: earlier?.registeredAtMs, maintenance };
   }
 
@@ -115,7 +119,7 @@ export class InstanceFeatures implements LifecycleFeatures {
   }
 
   /** Whether a preview has left a drain or a weight under the id, which this registration discards. */
-  #hasRemainsOfPreview(registration: Registration): boolean {
+  #hasRemainsOfPreview(registration: RegistrationHeader): boolean {
     const tombstone = this.#tombstones.find(registration.name, registration.id);
     return yieldsTo(tombstone?.drain ?? tombstone?.kept, registration, this.#host.has);
   }

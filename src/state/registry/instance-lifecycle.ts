@@ -20,7 +20,7 @@
 import type { Sliced } from '../../shared/base/slices.ts';
 import { heartbeatsMissing, needsHeartbeats, statusOfChecks } from '../../shared/replicated/checks/checks.ts';
 import { shownPresumption } from '../../shared/replicated/conditions.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import { type InstanceHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type {
   CommandRefusal,
   CommandResult,
@@ -134,13 +134,14 @@ export class InstanceLifecycle {
     if (replaces !== undefined && replaces !== digestOf(listed?.registration)) return { type: 'done' };
     // An old process that registers again must not take the id from its successor.
     const isOutdated = listed && leaseId !== undefined && leaseId < listed.leaseId;
-    if (isOutdated && !this.#features.outranks(registration, listed)) return leaseMismatch(listed);
+    if (isOutdated && !this.#features.outranks(unpackRegistration(registration), listed)) return leaseMismatch(listed);
     const refusal = this.#features.refusalOf(command, listed);
     if (refusal) return refusal;
 
-    if (listed && updatesRevision !== undefined) return registered(this.#changes.update(listed, registration), false);
+    if (listed && updatesRevision !== undefined)
+      return registered(this.#changes.update(listed, unpackRegistration(registration)), false);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
-    if (listed && registration.permanent && isSameRegistration(registration, listed))
+    if (listed && registration.permanent && isSameRegistration(unpackRegistration(registration), listed))
       return this.#keepLease(this.#features.inheritUnchanged(listed));
     return this.#beginLease(command, this.#features.inherit(command, listed));
   }
@@ -151,8 +152,9 @@ export class InstanceLifecycle {
     if (replaced) this.#catalog.remove(replaced);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
     const checks =
-      registration.checks && firstStates(registration, checked, this.#changes.nextMoment(), host.has.failedChecks);
-    const fresh: Instance = {
+      registration.checks &&
+      firstStates(unpackRegistration(registration), checked, this.#changes.nextMoment(), host.has.failedChecks);
+    const fresh: InstanceHeader = {
       registration,
       leaseId: host.nextLeaseId++,
       status: checks ? statusOfChecks(checks) : 'up',

@@ -12,6 +12,7 @@ import {
   owningNodeOfSession,
 } from '../../shared/replicated/access/node-limits.ts';
 import type { Capabilities } from '../../shared/replicated/feature-levels.ts';
+import { unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import type { KeyEntry, KeyOperation } from '../../shared/replicated/keys/keys.ts';
 import { isOnTree, isWrite } from '../../shared/replicated/keys/transactions.ts';
 import type { Command, RegisterCommand, SetMaintenanceCommand } from '../../shared/replicated/machine.ts';
@@ -92,7 +93,7 @@ function nodesChangedBy(
   };
   switch (command.type) {
     case 'register':
-      return [...nodesOfListed(command.registration), ...nodesOf(command.registration)];
+      return [...nodesOfListed(command.registration), ...nodesOf(unpackRegistration(command.registration))];
     case 'deregister':
     case 'set-check':
       return nodesOfListed(command);
@@ -153,7 +154,7 @@ export class NodeBoundary {
   }
 
   #ofRegistration(command: RegisterCommand, limit: NodeLimit): NodeCrossing | null {
-    const { registration } = command;
+    const registration = unpackRegistration(command.registration);
     const { name, id } = registration;
     const crossing =
       crossingTo(limit, 'instance', owningNodeOf(registration)) ??

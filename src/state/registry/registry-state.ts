@@ -418,7 +418,8 @@ export class RegistryState<Reader = unknown> {
    * that waits for the entry sees all of its changes.
    */
   *applying(index: number, committed: Uint8Array | DecodedCommand): Generator<readonly Change[], LastSlice> {
-    const { requestId, stamp, command } = committed instanceof Uint8Array ? decodeCommand(committed) : committed;
+    const { requestId, stamp, command } =
+      committed instanceof Uint8Array ? decodeCommand(committed, this.#catalog) : committed;
     this.#begin(index, stamp);
     const lastWriteMs = this.#executor.wallMs;
     // The wall clock may go backwards, so that displayed times recover after a leader with a wrong clock.

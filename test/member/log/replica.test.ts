@@ -34,6 +34,7 @@ function memberBehind() {
       get mayApply() {
         return world.mayApply;
       },
+      settle() {},
       *applying() {
         for (let slice = 0; slice < 3; slice++) {
           world.nowMs++;

@@ -340,7 +340,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'The leader does not check the content of a forwarded command',
     file: 'src/state/registry/commands.ts',
-    search: '  check(command);\n  return ',
+    search: '  check(command, services);\n  return ',
     replacement: '  return ',
     caughtBy: [
       { test: 'test/state/registry/commands.test.ts', named: "a client's command" },
@@ -580,8 +580,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A member applies everything that is committed in one turn',
     file: 'src/member/log/replica.ts',
-    search: 'if (!this.#applying || this.#context.nowMs() >= untilMs) return;',
-    replacement: 'if (!this.#applying) return;',
+    search: 'if (!this.#applying || this.#context.nowMs() >= untilMs) break;',
+    replacement: 'if (!this.#applying) break;',
     caughtBy: [{ test: 'test/member/log/replica.test.ts' }],
   },
   {

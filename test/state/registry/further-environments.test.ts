@@ -2,6 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { findingServiceStates } from '../../../src/projections/views/verdict/service-states.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import { toHostedRegistration } from '../../../src/shared/consul/hosted-registration.ts';
+import { unpackRegistration } from '../../../src/shared/replicated/instance-header.ts';
 import type { Command } from '../../../src/shared/replicated/machine.ts';
 import type { Environment } from '../../../src/shared/replicated/records.ts';
 import { Incidents } from '../../harness/incidents.ts';
@@ -51,7 +52,10 @@ describe('a listed id', () => {
   /** `taken-ids.test.ts` covers a registration from another address. */
   function atOneAddress(environment: Environment | undefined): ReturnType<typeof registering> {
     const command = registering(environment);
-    return { ...command, registration: { ...command.registration, interfaces: { TCP: '10.0.0.1:80' } } };
+    return {
+      ...command,
+      registration: { ...unpackRegistration(command.registration), interfaces: { TCP: '10.0.0.1:80' } },
+    };
   }
 
   test.each(moves)('moves from %s to %s: %s', (from, to, isAllowed) => {

@@ -5,6 +5,7 @@ import { completeChecks } from '../../../src/shared/replicated/checks/check-sche
 import { type CheckBody, checkStatuses, isProbed } from '../../../src/shared/replicated/checks/checks.ts';
 import { runSteps } from '../../../src/shared/replicated/drains/runs.ts';
 import { latestLevel, levelFor } from '../../../src/shared/replicated/feature-levels.ts';
+import { unpackRegistration } from '../../../src/shared/replicated/instance-header.ts';
 import type { KeyOperation } from '../../../src/shared/replicated/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../../src/shared/replicated/machine.ts';
 import type { Metadata, Registration } from '../../../src/shared/replicated/records.ts';
@@ -78,7 +79,7 @@ export class RandomLog {
     const given = this.#registered && state.catalog.find(this.#registered.name, this.#registered.id)?.leaseId;
     if (given && !this.#leases.includes(given)) this.#leases.push(given);
     const command = this.#command(state);
-    this.#registered = command.type === 'register' ? command.registration : null;
+    this.#registered = command.type === 'register' ? unpackRegistration(command.registration) : null;
     return entry(codecOf(command.type).check === null ? '' : this.#requestId(), command, this.#stamp());
   }
 

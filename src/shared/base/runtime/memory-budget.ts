@@ -5,6 +5,9 @@ const mebibyte = 1024 * 1024;
 /** Estimated heap for the program itself and for V8's young generation. */
 const fixedBytes = 64 * mebibyte;
 
+/** The quotas ask for the same budget at each write. */
+let latest: { readonly heapBytes: number; readonly budget: MemoryBudget } | undefined;
+
 /**
  * Keys, claims and sessions have quotas of their own, so that neither they nor the instances can crowd out the others.
  * The quotas are shares of `max-state-bytes`, and come in addition to it. Together they add three eighths to the state.
@@ -74,6 +77,11 @@ export interface MemoryBudget {
 }
 
 export function memoryBudget(heapBytes: number): MemoryBudget {
+  if (latest?.heapBytes !== heapBytes) latest = { heapBytes, budget: divided(heapBytes) };
+  return latest.budget;
+}
+
+function divided(heapBytes: number): MemoryBudget {
   return {
     state: Math.floor(Math.max(heapBytes - fixedBytes, heapBytes / 8) / 4),
     remembered: heapBytes / 10,

@@ -18,7 +18,7 @@ const begin = ',"metadata":';
  * Longer registrations are not shared, so that a few of them cannot displace many others from the cache. The limit also
  * decides which ends a snapshot writes only once, so a change of it needs a feature level.
  */
-const maxTextLength = 2_000;
+export const maxSharedTextLength = 2_000;
 
 /** The estimated memory of a cache entry, without its text and its parsed values. */
 const bytesPerEnd = 200;
@@ -51,7 +51,7 @@ export class MetadataInterner {
 
   /** Returns the end of a registration's text, or `null` if the text has none or is too long to share it. */
   sharedEnd(json: string): End | null {
-    return json.length > maxTextLength ? null : this.endOf(json);
+    return json.length > maxSharedTextLength ? null : this.endOf(json);
   }
 
   /** Returns the end of a registration's text of any length, or `null` if the text has none. */

@@ -197,7 +197,7 @@ function isPlainRegistration(input: unknown): input is RegistrationBody {
     plainVersion.test(version) &&
     (metadata === undefined || hasOnly(metadata, isPlainMetadata)) &&
     (ttl === undefined || hasOnly(ttl, isPlainTime)) &&
-    hasOnly(interfaces, isPlainInterface) &&
+    hasPlainAddresses(interfaces) &&
     Object.keys(interfaces).length > 0
   );
 }
@@ -223,6 +223,10 @@ function hasOnly(value: unknown, isAllowed: (key: string, value: unknown) => boo
   const values = value as Record<string, unknown>;
   for (const key of Object.keys(values)) if (!isAllowed(key, values[key])) return false;
   return true;
+}
+
+export function hasPlainAddresses(interfaces: unknown): interfaces is object {
+  return hasOnly(interfaces, isPlainInterface);
 }
 
 function isPlainInterface(type: string, address: unknown): boolean {

@@ -1,6 +1,6 @@
 /**
- * A restart of the cluster gives every instance two events, which hardly anybody reads one by one. So an event that keeps
- * its registration is stored as two rows, and its `instance` and `previous` are made only when somebody reads them. Code
+ * A restart of the cluster gives every instance two events, which hardly anybody reads one by one. Nor does anybody read most events of
+ * new instances. So an event whose registration the state has is stored as rows, and its `instance` and `previous` are made only when somebody reads them. Code
  * that sees every event must use `eventHeaderOf`.
  */
 
@@ -22,7 +22,7 @@ const unpacked: ({ readonly of: PackedEvent; readonly event: RegistryEvent } | u
 
 export class PackedEvent implements RegistryEvent {
   readonly #run: PackedRun;
-  /** The slot of the instance after the change. The next slot has the instance before it. */
+  /** The slot of the instance after the change. The next slot has the instance before it, if there was one. */
   readonly #slot: number;
   readonly serviceSize: number | undefined;
 
@@ -61,7 +61,7 @@ export class PackedEvent implements RegistryEvent {
   header(): EventHeader {
     const { type, atMs, actor, reason, rows } = this.#run;
     const instance = rows.at(this.#slot);
-    const previous = rows.at(this.#slot + 1);
+    const previous = type === 'registered' ? null : rows.at(this.#slot + 1);
     return {
       type,
       revision: instance.revision,
@@ -131,7 +131,8 @@ export class EventPacker {
     const { instance, previous, revision } = event;
     const { registration } = instance;
     // A removal also keeps the registration, but its instance has an earlier revision.
-    if (previous?.registration === registration && instance.revision === revision) {
+    const isKept = event.type === 'registered' ? !previous : previous?.registration === registration;
+    if (isKept && instance.revision === revision) {
       const packed =
         registration instanceof PackedRegistration ? registration : service?.headerOf(registration.id)?.registration;
       if (packed) return this.#pack(event, previous, packed);
@@ -139,16 +140,19 @@ export class EventPacker {
     return { ...event, instance: instanceOf(instance), previous: previous && instanceOf(previous) };
   }
 
-  #pack(event: EventHeader, previous: InstanceHeader, registration: PackedRegistration): RegistryEvent {
+  #pack(event: EventHeader, previous: InstanceHeader | null, registration: PackedRegistration): RegistryEvent {
     const { type, atMs, actor, reason } = event;
     let run = this.#run;
     // A table has only one page, because it stays in memory for as long as any of its events does.
-    const rows = run && run.rows.size < rowsPerPage ? run.rows : new Rows();
+    const rows = run && run.rows.size < rowsPerPage - 1 ? run.rows : new Rows();
     if (run?.rows !== rows || run.type !== type || run.atMs !== atMs || run.actor !== actor || run.reason !== reason)
       run = { type, atMs, actor, reason, rows };
     this.#run = run;
     const slot = rows.add(event.instance, registration);
-    rows.add(previous, registration);
-    return new PackedEvent(run, slot, event.serviceSize);
+    if (previous) rows.add(previous, registration);
+    const packed = new PackedEvent(run, slot, event.serviceSize);
+    if (event.instance.registration === registration)
+      recentHeaders[event.revision % recentHeaders.length] = { of: packed, header: event };
+    return packed;
   }
 }

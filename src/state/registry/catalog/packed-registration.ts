@@ -256,6 +256,11 @@ export function textsOf(header: RegistrationHeader): RegistrationTexts {
   return profile.sharesEnd ? { start, end } : { start: start + end, end: '' };
 }
 
+/** Whether a registration is a row without any optional field, such as checks or the fields of Consul's API. */
+export function isPlainRow(header: RegistrationHeader): boolean {
+  return header instanceof PackedRegistration && header.profile.sharesEnd === true;
+}
+
 /** Works like `memoryOf`, and parses nothing. */
 export function memoryOfHeader(header: RegistrationHeader): number {
   return header instanceof PackedRegistration ? header.memoryBytes : memoryOf(unpackRegistration(header));

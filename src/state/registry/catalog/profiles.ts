@@ -29,7 +29,7 @@ function headerOfMetadata(metadata: MetadataHeader): Complete<MetadataHeader> {
 /** The keys of the metadata that a profile has. */
 export const profileKeys: ReadonlySet<string> = new Set(Object.keys(headerOfMetadata({})));
 
-export function profileTextOf(registration: Registration): string {
+export function profileTextOf(registration: Registration, sharesEnd = endOf(registration) !== null): string {
   const interfaces: Record<string, string> = Object.fromEntries(
     Object.keys(registration.interfaces).map((type) => [type, '']),
   );
@@ -49,7 +49,7 @@ export function profileTextOf(registration: Registration): string {
     reported: registration.reported,
     isProbed: registration.origin && true,
     isHosted: registration.compat?.consul?.hosted && true,
-    sharesEnd: endOf(registration) ? true : undefined,
+    sharesEnd: sharesEnd || undefined,
   } satisfies Record<Exclude<keyof Profile, 'text'>, unknown>);
 }
 

@@ -3,6 +3,7 @@ import { readReason } from '../../../shared/replicated/causes/recorded-reasons.t
 import { isInMaintenance } from '../../../shared/replicated/conditions.ts';
 import { isLaterStep, type StoredRun } from '../../../shared/replicated/drains/runs.ts';
 import { serverOf } from '../../../shared/replicated/drains/servers.ts';
+import { type RegistrationHeader, unpackRegistration } from '../../../shared/replicated/instance-header.ts';
 import type {
   CommandRefusal,
   CommandResult,
@@ -13,7 +14,7 @@ import type {
 import { holdersOf, inService, storedMaintenance } from '../../../shared/replicated/maintenance.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { instanceOf } from '../catalog/packed-registration.ts';
+import { instanceOf, isPlainRow } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
@@ -216,7 +217,7 @@ export class InstanceDrains {
   }
 
   /** Returns the refusal of a registration whose id is not listed, and has a drain in another environment. */
-  refusalOf({ name, id }: Registration, within: readonly string[] | undefined): CommandRefusal | null {
+  refusalOf({ name, id }: RegistrationHeader, within: readonly string[] | undefined): CommandRefusal | null {
     if (!within) return null;
     const tombstone = this.#tombstones.find(name, id);
     const crossing = crossingOf(within, protectedRemainsOf(tombstone, this.#host.has));
@@ -228,9 +229,17 @@ export class InstanceDrains {
    * drain away from that instance, so that the new process does not count before its proof.
    * @param leaseId the last lease id that the client has sent
    */
-  takeFor(registration: Registration, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
-    const stored = this.#take(registration, before, leaseId);
+  takeFor(header: RegistrationHeader, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
+    if (!before && isPlainRow(header) && !this.#mayInherit(header)) return undefined;
+    const stored = this.#take(unpackRegistration(header), before, leaseId);
     return this.#host.has.distinctHolders ? withDistinctHolders(stored) : stored;
+  }
+
+  /** A new id gets settings only from its own tombstone, or from a drain in its service. */
+  #mayInherit({ name, id }: RegistrationHeader): boolean {
+    return (
+      Boolean(this.#catalog.service(name)?.draining || this.#tombstones.find(name, id)) || this.related.hasAnyRun(name)
+    );
   }
 
   #take(registration: Registration, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
