@@ -1,35 +1,15 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, get } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { readCertificates } from '../../src/client/environment-settings.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { request } from '../../src/client/rest/requests.ts';
 import { freePorts } from '../harness/cluster.ts';
-import { temporaryDirectory } from './forward/bench.ts';
+import { type Issued, issue } from './issued-certificates.ts';
 import { startAgent } from './whole-agent.ts';
-
-interface Issued {
-  readonly file: string;
-  /** The certificate, followed by those of its issuers. */
-  readonly cert: string;
-  readonly key: string;
-}
-
-function issue(name: string, issuer?: Issued, days = 365): Issued {
-  const file = join(temporaryDirectory(), name);
-  const openssl = (words: string) => execFileSync('openssl', words.split(' '), { stdio: 'pipe' });
-  const extension = name.endsWith('-ca') ? 'basicConstraints=critical,CA:TRUE' : 'subjectAltName=IP:127.0.0.1';
-  const key = `-nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout ${file}.key`;
-  openssl(`req -new ${key} -subj /CN=${name} -addext ${extension} -out ${file}.csr`);
-  const signer = issuer ? `-CA ${issuer.file} -CAkey ${issuer.file}.key` : `-key ${file}.key`;
-  openssl(`x509 -req -in ${file}.csr ${signer} -copy_extensions copy -days ${days} -out ${file}`);
-  return { file, cert: readFileSync(file, 'utf8') + (issuer?.cert ?? ''), key: readFileSync(`${file}.key`, 'utf8') };
-}
 
 async function serve({ cert, key }: Issued): Promise<string> {
   const server = createServer({ cert, key, ALPNProtocols: ['h2', 'http/1.1'] }, (_, response) => response.end('{}'));

@@ -29,7 +29,9 @@ createInterface({ input: member.stdout }).on('line', (line) => {
 });
 
 member.on('close', (code, signal) => {
-  console.error(`A member cannot start with this release (${signal ?? `exit code ${code}`}), so nothing was changed.`);
+  console.error(
+    `A member cannot start with this release (${signal ?? `exit code ${code}`}), so no member was replaced.`,
+  );
   console.error('Remove the cause above, and run "helm upgrade" again.');
   process.exit(1);
 });

@@ -48,6 +48,8 @@ function call(path, body) {
     path,
     method: body ? 'POST' : 'GET',
     ca: readFileSync(`${account}/ca.crt`),
+    // The CA of a cluster can be an intermediate, which Node.js otherwise trusts only together with its root.
+    allowPartialTrustChain: true,
     headers: { authorization: `Bearer ${readFileSync(`${account}/token`)}`, 'content-type': 'application/json' },
     signal: AbortSignal.timeout(30_000),
   };
