@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-import { createWriteStream, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { keepDebuggerClosed } from '../shared/base/runtime/no-debugger.ts';
 import { runCommandLine } from './program.ts';
+import { backgroundMessages, exitDespiteBlockedWrite } from './terminal/background-messages.ts';
 import { printWarnings, wantsColour } from './terminal/command-io.ts';
 import { exitCodes } from './terminal/exit-codes.ts';
 import { withManualNotes } from './terminal/manual-notes.ts';
@@ -13,10 +14,14 @@ keepDebuggerClosed();
 const standardInput = 0;
 const clearLine = '\r\x1b[K';
 
+/** A command that does not wait for the reader of its output gives the last lines this much time. */
+const lastOutputMs = 2_000;
+
 /** It is aborted when a write has found that the reader of standard output, such as `head`, has ended. */
 const readerGone = new AbortController();
 let hasSecret = false;
 let hasLostSecret = false;
+let waitsForReader = true;
 
 /**
  * Ends the process if a write to standard output has failed. A reader that stops early is not an error: the command
@@ -45,13 +50,11 @@ function showProgress(text: string): void {
   process.stderr.write(clearLine + text);
 }
 
-// Messages to a terminal use an asynchronous stream, because `process.stderr` blocks there. After Ctrl+S has paused the
-// terminal, a blocking write would stop the heartbeats of `register --keep-alive`.
-const messages = process.stderr.isTTY ? createWriteStream('', { fd: 2, autoClose: false }) : process.stderr;
+let messages = process.stderr.isTTY ? backgroundMessages() : process.stderr;
 
 process.stdout.on('error', checkWritten);
 // If messages cannot be written, the exit code still reports the result.
-for (const stream of [messages, process.stderr]) stream.on('error', () => {});
+process.stderr.on('error', () => {});
 
 printWarnings(process, (text) => messages.write(text));
 
@@ -71,11 +74,16 @@ const io = withManualNotes({
     readerGone.signal.addEventListener('abort', onGone);
     watchOutputReader(onGone);
   },
+  ignoreStalledReader() {
+    waitsForReader = false;
+    if (messages === process.stderr) messages = backgroundMessages();
+  },
   signals: process,
 });
 
 // Top-level await is not available, because this file is bundled as CommonJS.
 void runCommandLine(process.argv.slice(2), io).then((exitCode) => {
+  if (!waitsForReader) setTimeout(exitDespiteBlockedWrite, lastOutputMs, exitCode);
   // The process exits explicitly, so that open sockets and timers cannot keep it alive. The callbacks of the empty
   // writes run when all earlier output is flushed.
   process.stdout.write('', (error) => {

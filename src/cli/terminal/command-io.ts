@@ -27,6 +27,11 @@ export interface CommandIo {
    * command that reads without end needs this. All others finish their work.
    */
   watchReader(onGone: () => void): void;
+  /**
+   * After this call, a reader that has stalled can neither block a message nor keep the command from ending. A command
+   * that sends heartbeats or holds a lock needs this.
+   */
+  ignoreStalledReader?(): void;
   /** This emitter delivers signals such as SIGINT. Outside tests, it is `process`. */
   readonly signals: EventEmitter;
 }

@@ -70,7 +70,10 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
   };
   const client = await lastingClientFor(flags);
   const end = new AbortController();
-  void watchStopSignals(io.signals).first.then(() => end.abort());
+  void watchStopSignals(io.signals).first.then(() => {
+    io.ignoreStalledReader?.();
+    end.abort();
+  });
   io.watchReader(() => end.abort());
   hint(io, 'Watching. Press Ctrl+C to stop.\n');
   let isInterrupted = false;

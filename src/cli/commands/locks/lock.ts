@@ -72,6 +72,7 @@ The exit code is ${exitCodes.notAcquired} if the lock was not acquired, and ${ex
 }
 
 async function lock(name: string, command: readonly string[], flags: LockFlags, io: CommandIo): Promise<void> {
+  io.ignoreStalledReader?.();
   const report = (text: string) => io.writeError(`chora-manifest: ${text}\n`);
   const ttlMs = parseTtlMs(flags.ttl);
   const options = { ttl: ttlMs / 1_000, waitMs: waitMsOf(flags.wait), environment: flags.environment };
