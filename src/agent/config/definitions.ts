@@ -154,7 +154,7 @@ export class Definitions {
     return { ...check, body };
   }
 
-  /** A later file replaces a definition of an earlier file, as in Consul. An id that one file repeats is an error. */
+  /** A later definition replaces an earlier one with its id, as in Consul. */
   #noteReplacement(
     kind: string,
     id: string,
@@ -162,12 +162,6 @@ export class Definitions {
     { file, line }: ConfigLocation,
   ): void {
     if (!earlier) return;
-    if (earlier.file === file) {
-      throw errorAt(
-        { file, line },
-        `The ${kind} in line ${earlier.line} already has the id "${id}". Give each ${kind} its own id.`,
-      );
-    }
     this.warnings.push({
       file,
       line,

@@ -206,7 +206,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
 }
 
 function planCheck(
-  { label, scheme, interval = defaultInterval, timeout, skipsVerification }: WishedCheck,
+  { label, scheme, interval = defaultInterval, timeout, skipsVerification, method }: WishedCheck,
   target: Endpoint | null,
 ): Body {
   if (!target) throw wrongLabel(label, 'needs a port that the agent can reach. Publish one, or set manifest.port.');
@@ -223,6 +223,7 @@ function planCheck(
   return {
     HTTP: `${scheme}://${endpointText(target)}${label.value}`,
     DisableRedirects: true,
+    ...(method && { Method: method }),
     ...(skipsVerification && { TLSSkipVerify: true }),
     ...times,
   };

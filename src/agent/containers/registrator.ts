@@ -18,7 +18,8 @@ import {
 /** A service gets only the first of these checks that it asks for, as in registrator. */
 const schemes = ['http', 'https', 'tcp'] as const;
 const unsupportedChecks = ['CHECK_SCRIPT', 'CHECK_CMD', 'CHECK_TTL', 'CHECK_GRPC'];
-const knownVariable = /^SERVICE_(\d+_)?(NAME|TAGS|IGNORE|CHECK_(HTTPS?|TCP|INTERVAL|TIMEOUT|TLS_SKIP_VERIFY))$/;
+const knownVariable =
+  /^SERVICE_(\d+_)?(NAME|TAGS|IGNORE|CHECK_(HTTPS?(_METHOD)?|TCP|INTERVAL|TIMEOUT|TLS_SKIP_VERIFY))$/;
 const unreadValue = '(unread)';
 
 /** `SERVICE_ID` has no effect, because the replicas of a service would share that id. */
@@ -153,11 +154,18 @@ function parseChecks(settings: Settings): { checks: WishedCheck[]; keys: string[
     if (!isOn(label)) continue;
     const skipsVerification =
       scheme === 'https' && /^(true|yes|1)$/i.test(settings.get('CHECK_TLS_SKIP_VERIFY')?.value ?? '');
-    const keys = [key, 'CHECK_INTERVAL', 'CHECK_TIMEOUT', ...(skipsVerification ? ['CHECK_TLS_SKIP_VERIFY'] : [])];
-    return { checks: [{ label, scheme, interval, timeout, skipsVerification }], keys };
+    const method = scheme === 'tcp' ? undefined : parseMethod(settings.get(`${key}_METHOD`));
+    const options = [...(skipsVerification ? ['CHECK_TLS_SKIP_VERIFY'] : []), ...(method ? [`${key}_METHOD`] : [])];
+    const keys = [key, 'CHECK_INTERVAL', 'CHECK_TIMEOUT', ...options];
+    return { checks: [{ label, scheme, interval, timeout, skipsVerification, method }], keys };
   }
   const unsupported = unsupportedChecks.map((key) => settings.get(key)).find(Boolean);
   if (!unsupported) return { checks: [], keys: [] };
   const instead = "Replace it with SERVICE_CHECK_HTTP, SERVICE_CHECK_TCP or the container's own health check.";
   throw wrongLabel(unsupported, `is not supported. ${instead}`);
+}
+
+function parseMethod(label: Label | undefined): string | undefined {
+  if (!label || /^[a-z]*$/i.test(label.value)) return label?.value.toUpperCase();
+  throw wrongLabel(label, 'must be an HTTP method such as POST.');
 }

@@ -24,6 +24,7 @@ export interface WishedCheck {
   readonly interval?: string | undefined;
   readonly timeout?: string | undefined;
   readonly skipsVerification?: boolean;
+  readonly method?: string | undefined;
 }
 
 export interface Wish {

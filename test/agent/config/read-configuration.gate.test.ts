@@ -83,6 +83,20 @@ it('lets a later file replace a service, and warns', async () => {
   ]);
 });
 
+it.each([1, 2])('accepts a file that repeats a service with the port %i and a check, as Consul does', async (port) => {
+  const blocks = (at: number) =>
+    `services { name = "a" port = ${at} check { ttl = "9s" } } checks { id = "c" ttl = "9s" }`;
+  const config = await configOf({ 'a.hcl': `${blocks(1)}\n${blocks(port)}` });
+  expect(config).toMatchObject({
+    services: [{ body: { port, Checks: [{ CheckID: 'service:a' }] } }],
+    checks: [{ id: 'c' }],
+  });
+  expect(config.warnings.map(({ text }) => withoutDirectory(text))).toEqual([
+    'The service "a" replaces the service with that id in a.hcl, line 1.',
+    'The check "c" replaces the check with that id in a.hcl, line 1.',
+  ]);
+});
+
 it.each([
   [{ bind_addr: '0.0.0.0' }, { address: '10.0.0.7' }],
   [{ bind_addr: '{{ GetInterfaceIP "eth0" }}' }, { address: '203.0.113.7' }],
@@ -163,7 +177,6 @@ it.each<[string, string | object, number, string]>([
   ['a.hcl', 'ports {\nhttp = "8500" }', 2, 'ports.http must be a port'],
   ['a.hcl', 'service {\nname = "a"\nprot = 1 }', 3, 'Unknown field "prot"'],
   ['a.hcl', 'service { name = "a" }\nservice { name = "b" }', 2, 'only one "service"'],
-  ['a.hcl', 'services { name = "a" }\nservices { name = "a" }', 2, 'The service in line 1 already has the id "a"'],
   [
     'a.hcl',
     'service { name = "a" check { id = "c" ttl = "1s" } }\ncheck { name = "c" ttl = "1s" }',

@@ -30,7 +30,7 @@ test.each(['NAME', 'CHECK_HTTP', 'CHECK_TIMEOUT', '0_NAME'])('an error calls SER
   });
 });
 
-test.each(['DEREGISTER_AFTER', 'INITIAL_STATUS', 'HTTP_METHOD', 'TLS_SKIP_VERIFY', 'TTL'])(
+test.each(['DEREGISTER_AFTER', 'INITIAL_STATUS', 'HTTPS_METHOD', 'TLS_SKIP_VERIFY', 'TTL'])(
   '%s keeps an HTTP check',
   (option) => {
     expect(plan({ ...web, SERVICE_CHECK_HTTP: '/', [`SERVICE_CHECK_${option}`]: 'x' })).toMatchObject({
@@ -63,6 +63,19 @@ test('an HTTPS check can skip the verification, and an unknown variable is only 
   });
   expect(JSON.stringify(result)).not.toContain('hunter2');
 });
+
+test.each(['SERVICE_CHECK_HTTP', 'SERVICE_CHECK_HTTPS', 'SERVICE_80_CHECK_HTTP'])(
+  '%s_METHOD sets the method',
+  (key) => {
+    const labels = { ...web, [key]: '/' };
+    const planned = { services: [{ body: { Checks: [{ Method: 'POST' }] } }], withoutEffect: [] };
+    expect(plan({ ...labels, [`${key}_METHOD`]: 'POST' })).toMatchObject(planned);
+    expect(plan(labels, one, [`${key}_METHOD=POST`])).toMatchObject(planned);
+    expect(plan({ ...labels, [`${key}_METHOD`]: 'POST /' })).toMatchObject({
+      problem: expect.stringContaining('HTTP method'),
+    });
+  },
+);
 
 test('a UDP port has its own instance with the tag udp', () => {
   const udp = { '80/udp': ['0.0.0.0 8081'] };
