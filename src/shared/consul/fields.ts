@@ -121,7 +121,8 @@ export class Fields {
   #get<T>(name: string, zero: T, type: string, isValid: (value: unknown) => boolean): T {
     const value = this.#values.get(plain(name)) ?? zero;
     if (isValid(value)) return value as T;
-    const isQuoted = typeof value === 'string' && /^(-?\d{1,15}|true|false)$/.test(value) && isValid(JSON.parse(value));
+    const isQuoted =
+      typeof value === 'string' && /^(-?(0|[1-9]\d{0,14})|true|false)$/.test(value) && isValid(JSON.parse(value));
     throw invalid(`${this.#path}${name} must be ${type}${isQuoted ? ', without quotes' : ''}.`);
   }
 }

@@ -77,8 +77,9 @@ async function create(request: RestRequest, reply: RestReply, agent: string): Pr
   try {
     session = await request.call.run(operations.createSession, input);
   } catch (error) {
-    if (!(error instanceof RegistryError && error.code === 'validation_error')) throw error;
-    // Consul refuses a value with 500, and Patroni reads the reason only from a response with that status.
+    if (!(error instanceof RegistryError && error.code === 'validation_error') || error.field) throw error;
+    // Consul refuses a value with 500, and Patroni reads the reason only from a response with that status. An error
+    // with a field is about a header, which Consul does not have.
     sendText(reply, 500, error.message);
     return;
   }
