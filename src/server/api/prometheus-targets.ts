@@ -52,8 +52,19 @@ function scrapeLabels({ metadata }: InstanceRecord, url: URL): Record<string, st
   const [path, scheme] = [metadata[scrapeKeys.path], metadata[scrapeKeys.scheme]];
   return {
     __scheme__: scheme === 'http' || scheme === 'https' ? scheme : url.protocol.slice(0, -1),
-    ...(typeof path === 'string' && path.startsWith('/') ? { __metrics_path__: path } : {}),
+    ...(typeof path === 'string' && path.startsWith('/') ? pathLabels(path) : {}),
   };
+}
+
+/** Prometheus would escape a query in the path. It takes each parameter from a label, which holds only one value. */
+function pathLabels(target: string): Record<string, string> {
+  const [path = '', ...query] = target.split('?');
+  const labels: Record<string, string> = { __metrics_path__: path };
+  for (const [name, value] of new URLSearchParams(query.join('?'))) {
+    // Before version 3, Prometheus refuses the whole list if one label has another character in its name.
+    if (/^\w+$/.test(name)) labels[`__param_${name}`] ??= value;
+  }
+  return labels;
 }
 
 function labelsOf({ name, id, version, status, metadata, datacenter, leader }: InstanceRecord): Record<string, string> {

@@ -32,10 +32,22 @@ export function requestHead(fields: readonly FieldLine[]): RequestHead | null {
   }
   // This also refuses CONNECT, which has neither scheme nor path and is meant for proxies.
   if (!method || !scheme || !path) return null;
-  const rest = fields.slice(regular);
+  const rest = fields.slice(regular).map(trimmed);
   if (!rest.every(isValidField)) return null;
   const contentLength = parseContentLength(rest);
   return contentLength === null ? null : { method, scheme, path, authority, fields: rest, contentLength };
+}
+
+/**
+ * Removes the spaces around a value. RFC 9113 forbids them, but the protocol of gRPC lets a server strip them, and its
+ * clients send them. An empty token gives "Bearer ".
+ */
+function trimmed(field: FieldLine): FieldLine {
+  const { name, value } = field;
+  let [start, end] = [0, value.length];
+  while (value[start] === ' ') start++;
+  while (end > start && value[end - 1] === ' ') end--;
+  return end - start === value.length ? field : { name, value: value.slice(start, end) };
 }
 
 /** @returns `undefined` without the header, and `null` if it is malformed or repeated */

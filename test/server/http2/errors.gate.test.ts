@@ -201,7 +201,7 @@ const streamErrors: readonly Case[] = [
   ['8.2.1', 'a value with a carriage return', protocolError, requestOf(...post, field('a', 'b\rc'))],
   ['8.2.1', 'a value that begins with a tab', protocolError, requestOf(...post, field('a', '\tb'))],
   ['8.2.1', 'a value with NUL', protocolError, requestOf(...post, field('a', 'b\0'))],
-  ['8.2.1', 'a value that ends with a space', protocolError, requestOf(...post, field('a', 'b '))],
+  ['8.2.1', 'a value that ends with a tab', protocolError, requestOf(...post, field('a', 'b\t'))],
   [
     '8.2.2',
     'a field of HTTP/1.1 connections',

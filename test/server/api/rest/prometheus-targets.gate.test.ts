@@ -105,6 +105,14 @@ describe('an instance as a target', () => {
   });
 
   test('is scraped as its metadata specifies, where that makes sense', () => {
+    const withQuery = Object.entries(
+      labelsFor({ metrics_path: '/v1/sys/metrics?format=prometheus&q=a%20b?&m[]=x' }) ?? {},
+    );
+    expect(withQuery.filter(([name]) => /^__(metrics_path|param)/.test(name))).toEqual([
+      ['__metrics_path__', '/v1/sys/metrics'],
+      ['__param_format', 'prometheus'],
+      ['__param_q', 'a b?'],
+    ]);
     expect(labelsFor({ metrics_path: '/internal/metrics', metrics_scheme: 'https' })).toMatchObject({
       __metrics_path__: '/internal/metrics',
       __scheme__: 'https',
