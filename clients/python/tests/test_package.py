@@ -36,6 +36,12 @@ class Package(unittest.TestCase):
         found = re.search(r'^version = "(.+)"$', text, re.MULTILINE)
         self.assertEqual(found and found.group(1), __version__)
 
+    def test_says_how_to_use_a_client_with_multiprocessing(self) -> None:
+        with ManifestClient("http://127.0.0.1:1") as client:
+            for shared in (client, CachedRegistry(client)):
+                with self.assertRaisesRegex(TypeError, "Create a client in each process"):
+                    pickle.dumps(shared)
+
     def test_is_marked_as_typed(self) -> None:
         self.assertTrue((PACKAGE / "py.typed").exists())
 

@@ -116,6 +116,12 @@ class RegistryCalls:
             if closable is not None:
                 closable.close()
 
+    def __getstate__(self) -> object:
+        raise TypeError(
+            "A ManifestClient cannot be copied or passed to another process, because it has connections and threads. "
+            "Create a client in each process."
+        )
+
     def forget_after_fork(self) -> None:
         """Called in a forked child."""
         self.members.forget_after_fork()
