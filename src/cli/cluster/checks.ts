@@ -1,4 +1,5 @@
 import { isUntrusted } from '../../client/calls/call-errors.ts';
+import { isLoopbackUrl } from '../../shared/base/loopback.ts';
 import {
   inviteCommand,
   memberCommand,
@@ -25,12 +26,19 @@ export interface DoctorCheck {
 
 type Verdict = readonly [DoctorCheck['result'], details: string];
 
+/** Where the command runs. From there, it may be unable to ask a member that has no fault. */
+export interface Vantage {
+  /** Whether the command calls a host agent, which keeps the CA and the token to itself. */
+  readonly isThroughAgent: boolean;
+  /** A container has its own loopback, so it cannot reach the ports that other containers publish on the host's. */
+  readonly isInContainer: boolean;
+}
+
 /**
  * Derives the results of `doctor` from the statuses of all members. Each member reports the problems of its own disk,
  * clock and connections. This function adds the problems that only a comparison of the members shows.
- * @param isThroughAgent whether the command calls a host agent, which keeps the CA and the token to itself
  */
-export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent = false): DoctorCheck[] {
+export function checksOf({ cluster, given, discovered }: Survey, vantage: Vantage): DoctorCheck[] {
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
   const unmatched = given.filter(
     (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
@@ -47,7 +55,7 @@ export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent 
       .filter(({ reachable }) => reachable === isReachable)
       .map(
         (member) =>
-          [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id), isThroughAgent)] as const,
+          [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id), vantage)] as const,
       );
   const verdicts: (readonly [check: string, Verdict | null])[] = [
     // Unreachable members are listed first, because they often cause the other problems.
@@ -113,7 +121,7 @@ function ofMember(
   view: StatusView | undefined,
   cluster: ClusterStatus,
   isDiscovered: boolean,
-  isThroughAgent: boolean,
+  { isThroughAgent, isInContainer }: Vantage,
 ): Verdict {
   const { id, reachable, rest_address: address } = member;
   // A member that has not joined a cluster yet has the identity `null`, and does not count as part of another cluster.
@@ -136,7 +144,8 @@ function ofMember(
   const result = cluster.leader === null ? 'warning' : 'ok';
   if (isItself) return [result, describe(member)];
   if (view?.status === null && view.error.problem === 'certificate_dates') return ['problem', view.error.message];
-  if (isThroughAgent && view && needsCredentials(view))
+  const isOnLoopbackOfHost = isInContainer && isLoopbackUrl(address) && isOfCluster;
+  if (isOnLoopbackOfHost || (isThroughAgent && view && needsCredentials(view)))
     return [result, `${describe(member)}, as ${cluster.node} reports`];
   return [
     'warning',

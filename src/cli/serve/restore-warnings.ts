@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs';
 import type { BackupOrigin } from '../../member/backup/backup.ts';
 import { areDifferent, type Fingerprints, fingerprintsOf } from '../../member/backup/fingerprints.ts';
+import { isEveryInterface } from '../../server/config/addresses.ts';
 import { earlierReleaseNote, isInherited, type NamedOptions } from '../../server/config/inheritance.ts';
 import { recordedAnonymous } from '../../server/security/open-access.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
+import { endpointOf, endpointText } from '../../shared/replicated/endpoints.ts';
 import { certificateNote } from './invited-member.ts';
 
 /** What a restore has stored for the member, and what is known about the old cluster. */
@@ -30,6 +32,7 @@ export function restoreWarningsOf(restored: Restored): readonly string[] {
     aboutOptions(restored),
     aboutRejoin(restored),
     aboutToken(restored),
+    aboutAddress(restored),
   ].filter((line) => line !== null);
 }
 
@@ -96,4 +99,15 @@ function aboutToken({ fingerprints, stored, clusterSecrets, authTokens }: Restor
   if (!fingerprints || areDifferent(fingerprints.clusterSecrets, given.clusterSecrets)) return null;
   if (!areDifferent(fingerprints.authTokens, given.authTokens)) return null;
   return 'warning: this is not the auth-token of the old cluster, so clients with the old token get 401. Unless you have replaced the token on purpose, repeat this command with the old token in --auth-token-file.';
+}
+
+/** Host agents and clients keep calling the lost members, and nothing tells them of another address. */
+function aboutAddress({ origin, stored }: Restored): string | null {
+  const old = (origin?.members ?? []).flatMap(({ rest }) => endpointOf(rest ?? '') ?? []);
+  const listening = { host: String(stored.host ?? 'localhost'), port: Number(stored['rest-port'] ?? 8_500) };
+  const own = endpointOf(String(stored['rest-address'] ?? '')) ?? listening;
+  const asAddress = (host: string) => (host === 'localhost' ? '127.0.0.1' : host);
+  const isKnown = old.some(({ host, port }) => asAddress(host) === asAddress(own.host) && port === own.port);
+  if (old.length === 0 || isKnown || isEveryInterface(own.host)) return null;
+  return `warning: no old member had the address ${endpointText(own)}, so host agents and clients find this member only if one of their DNS names leads here. Otherwise, add the address to their MANIFEST_URL, and restart them. On a host from "setup", that variable is in /etc/manifest-agent/agent.env.`;
 }

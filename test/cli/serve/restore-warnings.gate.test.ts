@@ -73,3 +73,17 @@ test.each<[Restored['stored'], boolean, string[]]>([
     );
   },
 );
+
+test.each<[Restored['stored'], string | null]>([
+  [{ host: '10.0.0.2' }, null],
+  [{ host: '0.0.0.0', 'rest-address': 'http://10.0.0.2:8500' }, null],
+  [{ 'rest-port': 8510 }, null],
+  [{ host: '10.0.0.9' }, '10.0.0.9:8500'],
+  [{ host: '10.0.0.2', 'rest-port': 9500 }, '10.0.0.2:9500'],
+  [{ host: '0.0.0.0', 'rest-address': 'http://10.0.0.9:8500' }, '10.0.0.9:8500'],
+])('after a restore with %j, the address that host agents must learn is %s', (stored, address) => {
+  const members = ['http://127.0.0.1:8510', 'https://10.0.0.2:8500'].map((rest, at) => ({ id: `node-${at}`, rest }));
+  const warnings = restoreWarningsOf({ ...faithful, origin: { ...cluster, members }, stored });
+  const expected = address ? [expect.stringMatching(`${address}.*MANIFEST_URL.*agent.env`)] : [];
+  expect(warnings.filter((line) => line.includes('host agents'))).toEqual(expected);
+});

@@ -1,4 +1,4 @@
-import { lstatSync, rmSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { z } from 'zod';
 import { creatingFile, writingInto } from '../../../server/config/owner-writes.ts';
@@ -20,6 +20,9 @@ import { type Column, renderData, renderTable, toJson } from '../../terminal/out
 interface DoctorFlags extends ConnectionFlags {
   readonly bundle?: string;
 }
+
+/** Docker and Podman create one of these files in each container. */
+const containerMarks = ['/.dockerenv', '/run/.containerenv'];
 
 const colours = { ok: 'green', warning: 'yellow', problem: 'red' } as const;
 
@@ -59,7 +62,10 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const [first] = all.verified;
   if (first) await requireReports(first);
   const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
-  const findings = checksOf(all, isThroughAgent);
+  const findings = checksOf(all, {
+    isThroughAgent: Boolean(isThroughAgent),
+    isInContainer: containerMarks.some(existsSync),
+  });
   const asked = all.verified.find(({ status }) => status?.leader);
   if (asked) findings.push(...(await checkServices(asked, apiAt(asked), timeoutMs)));
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);

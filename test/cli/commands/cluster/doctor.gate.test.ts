@@ -2,6 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { checksOf } from '../../../../src/cli/cluster/checks.ts';
+import { survey, viewsOf } from '../../../../src/cli/cluster/member-views.ts';
 import { finding } from '../../../../src/shared/model/advice/sentences.ts';
 import { advising } from '../../../harness/advice.ts';
 import { run } from '../../command-line.ts';
@@ -144,6 +146,24 @@ test('does not take a member of another cluster at an announced address for its 
   responses[1] = { cluster_identity: 'beef', term: 99, ...advising('Not about this cluster.') };
   expect(await complaints()).toEqual([0, expect.stringMatching(/^node-2: warning: .* was not checked/)]);
 });
+
+test.each([
+  [true, ['ok', 'ok']],
+  [false, ['warning', 'warning']],
+])(
+  'in a container: %s, the members that publish their ports on the loopback of the host are %j',
+  async (isInContainer, expected) => {
+    // The command finds its own member at the first of these addresses, and nothing at the second.
+    reported = [{}, { rest_address: urls[0] }];
+    await servers[2]?.stop();
+    const flags = { url: urls[0] ?? '' };
+    const checks = checksOf(await survey(await viewsOf(flags, 60_000), flags, 60_000), {
+      isThroughAgent: false,
+      isInContainer,
+    });
+    expect(checks.filter(({ check }) => /^node-[23]$/.test(check)).map(({ result }) => result)).toEqual(expected);
+  },
+);
 
 test('writes a bundle with the responses of all members, and sends the token only to the given address', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
