@@ -1,13 +1,13 @@
 /** Sends the attempts of one call with `fetch`. */
 
 import { refusalHeader, refusalStatus } from '../../shared/model/served-as.ts';
+import { directDispatcher } from '../calls/dispatchers.ts';
 import type { Target } from './balancer.ts';
 import { BalancedCall } from './call.ts';
 import type { CalledService } from './called-services.ts';
-import { directDispatcher } from './dispatchers.ts';
 import { FetchAttempt, type Send } from './fetch-attempt.ts';
 import { type Hop, isFollowing, isRedirected, rewriteLocation } from './fetch-redirects.ts';
-import { factsOf, isBrowser, isStream, networkError, withMark } from './fetch-requests.ts';
+import { factsOf, isBrowser, isStream, networkError, withBlockedPort, withMark } from './fetch-requests.ts';
 import { isRedirect, isShortage, isUnseen, type Outcome } from './outcomes.ts';
 import { explainShortage } from './shortages.ts';
 import { StreamedBody } from './streamed-body.ts';
@@ -58,7 +58,7 @@ async function sendAttempts(service: CalledService, hop: Hop, send: Send, limitM
       const outcome = stream?.hasFailed ? 'cancelled' : attempt.outcomeOf(error, isFirst);
       if (await continuesAfter(outcome)) continue;
       if (isShortage(outcome)) explainShortage(error, outcome, service.balancer.name);
-      throw failure(error, init, stream);
+      throw failure(withBlockedPort(error, url), init, stream);
     }
     const isRefused = response.status === refusalStatus && response.headers.get(refusalHeader) === markFor(target);
     if (!isRefused && !repeatsAfter(response.status, response.headers)) {

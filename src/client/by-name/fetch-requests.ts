@@ -94,8 +94,21 @@ export function outcomeOfError(error: unknown, url: string, options: RequestInit
 function isUnreached(cause: unknown): boolean {
   // A host name with several addresses gives one error for each of them.
   if (cause instanceof AggregateError) return cause.errors.every(isUnreached);
+  if (isBlockedPort(cause)) return true;
   const { code = '', syscall } = Object(cause) as { code?: string; syscall?: string };
   return syscall === 'connect' || syscall === 'getaddrinfo' || connectionCodes.test(code);
+}
+
+/** The Fetch standard blocks some ports, such as 6000 and 10080. */
+const isBlockedPort = (cause: unknown): boolean => Object(cause).message === 'bad port';
+
+/** Replaces the error for a blocked port, which names no port. The caller knows only the name of the service. */
+export function withBlockedPort(error: unknown, url: string): unknown {
+  if (!isBlockedPort(Object(error).cause)) return error;
+  const { host, port } = new URL(url);
+  return networkError(
+    `${host} cannot be called, because fetch blocks the port ${port}. Move the instance to another port.`,
+  );
 }
 
 /** `fetch` reports a mistake of its caller, such as a GET with a body, with the same class of error as a broken connection. */

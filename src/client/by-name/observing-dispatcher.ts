@@ -3,8 +3,8 @@
  * dispatcher of undici, which reports both. Another `fetch` ignores the dispatcher, and then nothing is known.
  */
 
+import { type Dispatcher, defaultDispatcher } from '../calls/dispatchers.ts';
 import type { AttemptClock } from './attempt-clock.ts';
-import { type Dispatcher, globalKeys, globals } from './dispatchers.ts';
 
 type Abort = (reason: Error) => void;
 type Start = (control: Abort | { abort: Abort }, ...rest: unknown[]) => unknown;
@@ -20,18 +20,17 @@ const pieceBytes = 65_536;
 
 /** Observes one attempt, and leaves the sending to the program's dispatcher or to the global one. */
 export class ObservingDispatcher implements Dispatcher<Handler> {
-  readonly #own: Dispatcher | undefined;
+  readonly #sender: Dispatcher;
   readonly #clock: AttemptClock | undefined;
   #state: 'unknown' | 'connecting' | 'sent' | 'withdrawn' = 'unknown';
 
   constructor(own: unknown, clock: AttemptClock | undefined) {
-    this.#own = own as Dispatcher | undefined;
+    this.#sender = (own as Dispatcher | undefined) ?? defaultDispatcher;
     this.#clock = clock;
   }
 
-  /** `fetch` passes the body to undici's `MockAgent` in another form. */
   get isMockActive(): boolean | undefined {
-    return (this.#own ?? globals[globalKeys.onRequestStart] ?? globals[globalKeys.onConnect])?.isMockActive;
+    return this.#sender.isMockActive;
   }
 
   /** Returns true only if no byte of the request was written. In that case, none will be written later. */
@@ -58,8 +57,7 @@ export class ObservingDispatcher implements Dispatcher<Handler> {
     const { body } = options;
     const isTimed = this.#clock && body && Symbol.asyncIterator in Object(body) && !this.isMockActive;
     const sent = isTimed ? { ...options, body: timed(body as AsyncIterable<Uint8Array>, this.#clock) } : options;
-    const dispatcher = this.#own ?? globals[globalKeys[hook]] ?? globals[globalKeys.onConnect];
-    return (dispatcher as Dispatcher).dispatch(sent, handler);
+    return this.#sender.dispatch(sent, handler);
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import { type ChannelOptions, experimental } from '@grpc/grpc-js';
+import { lookUpMember } from '../calls/member-lookups.ts';
 
 const scheme = 'manifest-dns';
 const socketsOption = 'manifest.sockets';
@@ -55,6 +56,9 @@ class SignallingResolver implements experimental.Resolver {
       return listener({ ...found, value }, ...rest);
     };
     this.#dns = experimental.createResolver({ scheme: 'dns', path }, signalling, options);
+    // The library has no option for the lookup, so its method is wrapped.
+    const look = Reflect.get(this.#dns, 'lookup')?.bind(this.#dns);
+    Object.assign(this.#dns, { lookup: (host: string) => lookUpMember(host, path, () => look(host)) });
   }
 
   static getDefaultAuthority({ path }: experimental.GrpcUri): string {

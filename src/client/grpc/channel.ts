@@ -1,5 +1,4 @@
-import { isIP } from 'node:net';
-import { checkServerIdentity, createSecureContext } from 'node:tls';
+import { createSecureContext } from 'node:tls';
 import {
   Client,
   type ClientOptions,
@@ -11,7 +10,7 @@ import {
 import { maxTimerMs } from '../../shared/base/clock.ts';
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { withoutPort } from '../../shared/base/text/brackets.ts';
-import { trusting } from '../../shared/base/trust.ts';
+import { clientTlsOptions } from '../../shared/base/trust.ts';
 import { locksServiceName } from '../../shared/grpc-messages/locks.ts';
 import {
   clusterServiceName,
@@ -230,15 +229,14 @@ function clientOf(address: string, ca: string | undefined, sockets: AbortableSoc
   const { target, options: own } = sockets.settingsFor(address);
   const options = { ...channelOptions, ...own };
   if (ca === undefined) return new Client(target, credentials.createInsecure(), options);
-  const host = withoutPort(address);
-  const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
-  const context = createSecureContext({ ...trusting(Buffer.from(ca)), ciphers });
-  if (isIP(host) === 0) return new Client(target, credentials.createFromSecureContext(context), options);
-  // The library would send the IP address as the name of the server, which Node.js refuses from version 25 on.
-  const secure = credentials.createFromSecureContext(context, {
-    checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+  const { checkServerIdentity, ...tls } = clientTlsOptions(Buffer.from(ca), withoutPort(address));
+  const context = createSecureContext({ ...tls, ciphers: process.env.GRPC_SSL_CIPHER_SUITES });
+  const secure = credentials.createFromSecureContext(context, checkServerIdentity && { checkServerIdentity });
+  // The library always sends a server name, so a placeholder stands in for an IP address.
+  return new Client(target, secure, {
+    ...options,
+    ...(!tls.servername && { 'grpc.ssl_target_name_override': 'manifest' }),
   });
-  return new Client(target, secure, { ...options, 'grpc.ssl_target_name_override': 'manifest' });
 }
 
 function metadataOf({ requestId, idempotencyKey, authToken, source, visibility }: ServedOptions): Metadata {

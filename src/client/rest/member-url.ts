@@ -2,6 +2,7 @@ import { withoutBrackets } from '../../shared/base/text/brackets.ts';
 import type { ClusterStatus } from '../../shared/model/service.ts';
 import { Ending } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
+import { lookUpMember } from '../calls/member-lookups.ts';
 import { request } from './requests.ts';
 
 const searchMs = 2_000;
@@ -68,7 +69,8 @@ export class MemberUrl {
 /** Returns each IP address of the URL with its port. The list is empty in a runtime that cannot look up names. */
 async function hostsOf({ hostname, port }: URL): Promise<readonly string[]> {
   const dns = globalThis.process?.getBuiltinModule?.('node:dns');
-  const found = (await dns?.promises.lookup(withoutBrackets(hostname), { all: true })) ?? [];
+  const host = withoutBrackets(hostname);
+  const found = dns ? await lookUpMember(host, 'all', () => dns.promises.lookup(host, { all: true })) : [];
   return found.map(({ address, family }) => `${family === 6 ? `[${address}]` : address}:${port || 80}`);
 }
 

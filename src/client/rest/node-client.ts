@@ -6,7 +6,8 @@
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { isLoopbackUrl } from '../../shared/base/loopback.ts';
-import { trusting } from '../../shared/base/trust.ts';
+import { clientTlsOptions } from '../../shared/base/trust.ts';
+import { memberLookup } from '../calls/member-lookups.ts';
 import type { HttpRequest, HttpResponse } from './http-client.ts';
 
 export interface NodeResponse extends HttpResponse {
@@ -41,7 +42,14 @@ export function sendWithNode(url: string, request: HttpRequest, ca?: string, own
     ...request.headers,
   };
   return new Promise((resolve, reject) => {
-    const sent = http.request(url, { method, headers, signal, agent, ...(ca && trusting(ca)) });
+    const sent = http.request(url, {
+      method,
+      headers,
+      signal,
+      agent,
+      lookup: memberLookup,
+      ...(ca && clientTlsOptions(ca)),
+    });
     sent.once('socket', (socket) => limitConnecting(sent, socket, scheme === 'https' ? 'secureConnect' : 'connect'));
     sent.once('response', (message) => resolve(responseOf(message, signal)));
     sent.on('error', (cause) => reject(signal.aborted ? signal.reason : new TypeError('fetch failed', { cause })));

@@ -1,6 +1,6 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
-import { trusting } from '../base/trust.ts';
+import { clientTlsOptions } from '../base/trust.ts';
 import { type Check, type CheckResult, silenceOutputs } from '../replicated/checks/checks.ts';
 import { type Endpoint, endpointOf, endpointText } from '../replicated/endpoints.ts';
 import { type Redirect, withRedirect } from './redirects.ts';
@@ -113,11 +113,11 @@ export class Attempt {
   }
 
   #tlsOptions({ host }: Endpoint, protocol: string) {
-    secureContext ??= createSecureContext(trusting(trustedAuthorities()));
+    secureContext ??= createSecureContext(clientTlsOptions(trustedAuthorities()));
     // After a redirect to another host, the certificate must be valid for that host.
     const configuredName = host === this.endpoint.host ? this.check.tls_server_name : undefined;
-    const servername = configuredName ?? (isIP(host) === 0 ? host : '');
-    return { secureContext, servername, rejectUnauthorized: !this.check.tls_skip_verify, ALPNProtocols: [protocol] };
+    const named = clientTlsOptions(undefined, configuredName ?? host);
+    return { ...named, secureContext, rejectUnauthorized: !this.check.tls_skip_verify, ALPNProtocols: [protocol] };
   }
 
   end(): void {

@@ -8,7 +8,7 @@ import type { OutgoingRequest } from '../../client/rest/requests.ts';
 import { backoffMs, jittered } from '../../shared/base/backoff.ts';
 import { proxyFor } from '../../shared/base/https-proxy.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { datesAdvice, trusting } from '../../shared/base/trust.ts';
+import { clientTlsOptions, datesAdvice } from '../../shared/base/trust.ts';
 import { agentFor } from '../http-agents.ts';
 import { OriginError } from '../origin-error.ts';
 import { ConsulApi, type ConsulResponse, type SendOptions } from './consul-api.ts';
@@ -80,7 +80,14 @@ export class ConsulClient extends ConsulApi {
       ...(authToken && { authorization: `Bearer ${authToken}` }),
     };
     const url = `${this.url}${path}${query?.size ? `?${query}` : ''}`;
-    const options = { method, headers, signal, agent: this.#agent, ...tls, ...trusting(tls.ca) };
+    const options = {
+      method,
+      headers,
+      signal,
+      agent: this.#agent,
+      ...tls,
+      ...clientTlsOptions(tls.ca, tls.servername),
+    };
     return new Promise((resolve, reject) => {
       const sent = (/^https:/i.test(url) ? https : http).request(url, options, resolve);
       sent.on('error', reject).end(body === undefined ? undefined : JSON.stringify(body));

@@ -3,7 +3,7 @@ import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
 import { errorText } from '../../shared/base/text/error-text.ts';
-import { datesAdvice, trusting } from '../../shared/base/trust.ts';
+import { clientTlsOptions, datesAdvice } from '../../shared/base/trust.ts';
 import { agentFor } from '../http-agents.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
@@ -173,7 +173,7 @@ export class KubernetesApi implements Disposable {
       ...(body && { 'content-type': 'application/apply-patch+yaml' }),
     };
     const method = verb === 'list' || verb === 'watch' ? 'GET' : verb.toUpperCase();
-    const tls = { ...trusting(ca), cert, key, ...(serverName && { servername: serverName }) };
+    const tls = { ...clientTlsOptions(ca, serverName), cert, key };
     return new Promise((resolve, reject) => {
       const options = { method, headers, signal, agent: this.#agent, timeout: silenceMs, ...tls };
       const sent = this.#protocol.request(url, options, resolve);

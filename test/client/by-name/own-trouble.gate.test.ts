@@ -14,7 +14,7 @@ import {
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { shortageOf } from '../../../src/client/by-name/shortages.ts';
 import { fetchByName } from '../../../src/client/index.ts';
-import { addressOf, billing, post, reportingClient, textOf } from './billing.ts';
+import { addressOf, billing, post, replaceFirst, reportingClient, textOf } from './billing.ts';
 
 const connectError = (code: string, address = '127.0.0.1') =>
   Object.assign(new Error(`connect ${code} ${address}`), { code, address, syscall: 'connect' });
@@ -71,4 +71,15 @@ test('a call ignores the proxy variables, but not a proxy of the program', async
   expect(await through(new EnvHttpProxyAgent(), { attemptTimeoutMs: 60_000 })).toBe('direct');
   expect(await through(new EnvHttpProxyAgent(), { dispatcher: new ProxyAgent(proxy) })).toBe('proxied');
   expect(await through(new ProxyAgent(proxy), {})).toBe('proxied');
+});
+
+test('a POST continues after a port that fetch blocks, and the last error names that port', async () => {
+  const { client } = await billing('closed');
+  await replaceFirst(client, 'http://127.0.0.1:10080');
+  expect((await fetchByName(client, { zone: 'first' })('http://billing/', post)).status).toBe(200);
+  await client.register({ name: 'alone', version: '1.0.0', interfaces: { REST: 'http://127.0.0.1:10080' } });
+  await expect(fetchByName(client)('http://alone/')).rejects.toMatchObject({
+    message: 'fetch failed',
+    cause: { message: expect.stringContaining('blocks the port 10080') },
+  });
 });

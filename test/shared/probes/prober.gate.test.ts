@@ -242,7 +242,9 @@ describe('an HTTP check', () => {
       const url = await redirectTo(`https://${address.replace('127.0.0.1', host)}/`);
       expect(await probe('http', url, { tls_skip_verify: true, tls_server_name: 'web' })).toBe('passing: HTTP 200');
     }
-    expect(names).toEqual(['web', 'localhost']);
+    const withAddress = { tls_skip_verify: true, tls_server_name: '10.0.0.7' };
+    expect(await probe('http', `https://${address}/`, withAddress)).toBe('passing: HTTP 200');
+    expect(names).toEqual(['web', 'localhost', false]);
   });
 
   test('sends its headers and body only to the origin of its target', async () => {

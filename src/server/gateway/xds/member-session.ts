@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2';
 import { errorText } from '../../../shared/base/text/error-text.ts';
-import { trusting } from '../../../shared/base/trust.ts';
+import { clientTlsOptions } from '../../../shared/base/trust.ts';
 
 /**
  * A member counts as frozen after this many pings without a response. Pings are counted instead of time, so that a
@@ -28,7 +28,8 @@ export class MemberSession {
 
   /** @param ca the certificates to trust, or `undefined` for a connection without TLS */
   constructor(address: string, ca: string | undefined, pingEveryMs: number) {
-    const session = ca === undefined ? connect(`http://${address}`) : connect(`https://${address}`, trusting(ca));
+    const session =
+      ca === undefined ? connect(`http://${address}`) : connect(`https://${address}`, clientTlsOptions(ca));
     this.#session = session;
     const timer = setInterval(() => this.#ping(), pingEveryMs).unref();
     this.closed = new Promise<string>((resolve) => {
