@@ -10,8 +10,8 @@ const them = (ids: Ids) => (ids.length === 1 ? 'it' : 'them');
 const theirDirectories = (ids: Ids) => (ids.length === 1 ? 'its data directory' : 'their data directories');
 const moveAway = (ids: Ids) => `${names(ids)}, move ${theirDirectories(ids)} away, and start ${them(ids)}`;
 const invite = `run ${memberCommand('invite')} on a member, and use the command that it prints, with an empty data directory.`;
-const rejoinIfListed = (ids: Ids) =>
-  `if --peers lists all members, as in Compose, stop ${moveAway(ids)} with --rejoin true or MANIFEST_REJOIN=true`;
+const rejoinIfPossible = (ids: Ids) =>
+  `if you start members with --peers and keep the cluster secret elsewhere, as in Compose, stop ${moveAway(ids)} with --rejoin true or MANIFEST_REJOIN=true`;
 const addAsVoter = (id?: string) => `To add ${id} as one more voter, restart it without "replaces" in its options.`;
 const reduceLoad =
   'If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/failures.md#overload.';
@@ -124,7 +124,7 @@ const describe = {
   'directory-foreign': (ids, others: Ids) =>
     `The data of ${names(ids)} is from another cluster than the data of ${names(others)}. ${ifMistaken(others, ids)}`,
   'needs-replacement': (ids, inMemory?: string) =>
-    `${putBackOr(ids, inMemory)} ${inMemory ? '' : `${rejoinIfListed(ids)}. Without such a list, `}replace ${names(ids)}, which loses no data: run ${formatList(ids.map((id) => memberCommand(`replace ${id}`)))} on another member, ` +
+    `${putBackOr(ids, inMemory)} ${inMemory ? '' : `${rejoinIfPossible(ids)}. If you do not, `}replace ${names(ids)}, which loses no data: run ${formatList(ids.map((id) => memberCommand(`replace ${id}`)))} on another member, ` +
     `stop ${names(ids)}, and use the printed ${ids.length === 1 ? 'command instead, with an empty data directory' : 'commands instead, with empty data directories'}.`,
   'needs-joining': (ids, inMemory?: string) =>
     `${putBackOr(ids, inMemory)} stop ${names(ids)}, and start it with an empty data directory and --join true.`,

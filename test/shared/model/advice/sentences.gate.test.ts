@@ -36,3 +36,9 @@ test('a message has at most three sentences, and names only sections that exist'
     }
   }
 });
+
+test('the advice for a lost volume names the remedy in Compose before the replacement', () => {
+  expect(finding('needs-replacement', ['a']).message).toMatch(
+    /put the directory back.*MANIFEST_REJOIN=true.*member replace a/,
+  );
+});
