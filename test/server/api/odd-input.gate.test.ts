@@ -29,7 +29,7 @@ const texts = [
     'İß😀',
   ],
 ];
-const values = [
+const values: readonly unknown[] = [
   ...texts,
   null,
   true,
