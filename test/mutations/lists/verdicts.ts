@@ -118,7 +118,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'A roster ends a crash loop when a peer gets a new version',
     file: 'src/projections/roster/next.ts',
-    search: '!roster.vacancies.own(input)?.isOfBystander',
+    search: '!place?.isOfBystander',
     replacement: 'true',
     caughtBy: [{ test: 'test/projections/roster/rosters.test.ts' }],
   },
