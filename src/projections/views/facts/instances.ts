@@ -8,6 +8,7 @@ import { addCheckAdvice } from '../../../shared/model/checks/not-checked-texts.t
 import { failureText, fates, vacancyText } from '../../../shared/model/verdict.ts';
 import { isCrash, isExpiry } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { conditionOf, isServing } from '../../../shared/replicated/conditions.ts';
+import { machineOf } from '../../../shared/replicated/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { instanceLabel } from '../../../shared/replicated/nodes/instance-names.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
@@ -29,6 +30,7 @@ import {
   switchingMs,
 } from '../why/losses.ts';
 import { distinct, labelOf, nameInstances, quoted, subjectOf } from '../why/sentences.ts';
+import { notingEnds } from './ends.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
 import { aboutInstances, type FoundFact, type Scene } from './scene.ts';
 
@@ -55,6 +57,8 @@ export function* findingInstanceFacts(scene: Scene): Sliced<FoundFact[]> {
     else forgotten.push(vacancy);
   }
   const earlier = [...(yield* findingLoneExpiries(scene, losses)), ...(yield* findingEarlierFailures(scene, losses))];
+  // Beside a present problem, a reader would take an earlier failure without its end for the cause.
+  if (verdict.needs_attention) yield* notingEnds(earlier, scene.events);
   const ofLosses = yield* describingLosses(scene, losses, earlier);
   return [
     ...ofLosses,
@@ -220,15 +224,26 @@ function factsOfRestarts(scene: Scene, stated: readonly Loss[]): FoundFact[] {
   const loops = all.filter(isFlapping);
   // The verdict `flapping` says the same.
   if (loops.length === 0 || verdict.state === 'flapping') return facts;
-  // A process that misses its heartbeats again and again has not ended, let alone crashed.
-  const crashes = new Set(events.filter(isCrash).map(({ instance, atMs }) => `${instance.registration.id} ${atMs}`));
   const failures = loops.flatMap((series) => series.failures);
   const atMs = Math.min(...loops.map(({ sinceMs }) => sinceMs));
-  const claim = failures.every(({ id, atMs }) => crashes.has(`${id} ${atMs}`))
+  const claim = loops.every((series) => isCrashLoop(series, events))
     ? ({ seen: 'crash_loop', ...phrase`A crash loop began at ${timeOf(atMs)}.` } as const)
     : ({ seen: 'repeated_failures', ...phrase`A series of failures began at ${timeOf(atMs)}.` } as const);
   const instances = aboutInstances(failures.map(({ id }) => id));
   return [...facts, { kind: 'restart', subject: service, atMs, ...instances, ...claim }];
+}
+
+/**
+ * A process that misses its heartbeats again and again has not ended, let alone crashed. A series can also begin with a crash
+ * on another machine, which dates no loop unless that machine has crashed again.
+ */
+function isCrashLoop({ failures, sinceMs }: Series, events: Scene['events']): boolean {
+  const crashes = events.filter((event) => event.atMs >= sinceMs && isCrash(event));
+  const areCrashes = failures.every(({ id, atMs }) =>
+    crashes.some((each) => each.atMs === atMs && idOf(each.instance) === id),
+  );
+  const [first, ...later] = crashes.map(({ instance }) => instance.registration);
+  return areCrashes && later.some((each) => first && (each.id === first.id || machineOf(each) === machineOf(first)));
 }
 
 function factsOfSeries(

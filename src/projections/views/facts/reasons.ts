@@ -84,7 +84,9 @@ function factOfReason(sources: Sources, now: Loss[], before: Loss[]): FoundFact 
       latest.kind === 'heartbeats' && !nodeClauseOf(latest)
         ? 'Earlier'
         : phrase`${occasions > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
-    return { ...fact, kind: 'restart', ...phrase`${when}, ${clause}${times}.` };
+    const endMs = before.reduce((ms, { end }) => Math.max(ms, end?.atMs ?? Number.POSITIVE_INFINITY), 0);
+    const ending = Number.isFinite(endMs) && phrase` That failure ended at ${timeOf(endMs)}.`;
+    return { ...fact, kind: 'restart', ...phrase`${when}, ${clause}${times}.${ending}` };
   }
   const earlier = labelsOf(before);
   const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;

@@ -107,6 +107,19 @@ describe('nodes that fall silent together', () => {
 });
 
 describe('a node in the reports', () => {
+  it.each([30, 0])('has an end to its silence, if an instance fails its check %i s after that', async (seconds) => {
+    const hosts = new Hosts();
+    hosts.killWeb4();
+    hosts.wait(20, ...Hosts.onWeb4);
+    if (seconds === 0) hosts.set('shop/shop-4', 'own', 'critical', 'refused');
+    const endedAt = hosts.time;
+    for (const instance of Hosts.onWeb4) hosts.beat(instance);
+    hosts.wait(seconds);
+    hosts.set('shop/shop-4', 'own', 'critical', 'refused');
+    const sentences = `the agent of web-4 stopped sending heartbeats. That failure ended at ${endedAt}.`;
+    expect((await hosts.why('shop')).summary).toContain(sentences);
+  });
+
   it('does not hide the instances that are out for other reasons', async () => {
     const hosts = new Hosts();
     hosts.set('shop/shop-2', 'own', 'critical', 'pool exhausted');

@@ -46,3 +46,35 @@ test.each([
     { seen: 'stop', instances: ['a', 'b'], text: expect.stringMatching(ending) },
   ]);
 });
+
+const failures: Record<string, (id: string) => void> = {
+  crash: (id) => world.crash(id),
+  check: (id) => world.report(id, 'critical', 'refused'),
+  silence: (id) => {
+    world.wait(40, id);
+    world.lapse(id);
+  },
+};
+const kinds = Object.keys(failures);
+
+test.each(kinds.flatMap((earlier) => kinds.flatMap((later) => (later === earlier ? [] : [[earlier, later]]))))(
+  'a %s that has ended is stated with its end beside a later %s',
+  async (earlier = '', later = '') => {
+    const start = (id: string, kind: string) => {
+      world.start(id, { hasCheck: kind === 'check' });
+      if (kind === 'check') world.report(id, 'passing');
+    };
+    start('web/a', earlier);
+    start('web/b', later);
+    world.wait(900);
+    failures[earlier]?.('web/a');
+    world.wait(10, ...(earlier === 'crash' ? [] : ['web/a']));
+    const endedAt = world.now.replace(/\.\d+Z$/, 'Z');
+    start('web/a', earlier);
+    world.wait(30);
+    failures[later]?.('web/b');
+    const { current_facts = [] } = await world.why('web');
+    const withEnd = current_facts.filter(({ text }) => text.endsWith(` ended at ${endedAt}.`));
+    expect(withEnd.map(({ instances }) => instances)).toEqual([['a']]);
+  },
+);
