@@ -2,7 +2,7 @@
 
 import { atMost } from '../../../shared/base/lazy-list.ts';
 import type { Sliced } from '../../../shared/base/slices.ts';
-import { filtering, groupingBy } from '../../../shared/base/slices.ts';
+import { filtering, finding, groupingBy } from '../../../shared/base/slices.ts';
 import { currentMs, hasMostlyFailed, type StoredCallReport } from '../../../shared/model/causes/call-reports.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
@@ -10,7 +10,7 @@ import { assumedEnvironment, type Environment } from '../../../shared/replicated
 import { type FailingLink, findingFailingLinks } from '../facts/calls.ts';
 import { type Covers, covering } from '../subject.ts';
 import { CallPast, type CallRecords } from '../verdict/call-past.ts';
-import { maxNames } from '../verdict/call-texts.ts';
+import { maxNames, withRole } from '../verdict/call-texts.ts';
 import type { CallFindings } from '../verdict/calls.ts';
 import { allReportsIn } from '../verdict/calls.ts';
 
@@ -30,7 +30,7 @@ export class CallTrail {
   /**
    * Returns the failing calls of a service, apart from those at instances that other callers report to work. Failures that
    * have spread to further instances come a second time, with that later beginning. Failures that a pause of the caller
-   * has interrupted also come with their earlier beginnings.
+   * has interrupted, or that began before its start, also come with their earlier beginnings.
    */
   *findingLinks(service: string, environment: Environment | undefined): Sliced<FailingLink[]> {
     const covers: Covers = (each) => isSame(each, environment);
@@ -42,8 +42,26 @@ export class CallTrail {
       const spreadMs = yield* this.#findingSpreadMs(link, past);
       if (spreadMs > link.sinceMs + currentMs) repeated.push({ ...link, sinceMs: spreadMs });
       for (const sinceMs of past.listBeginningsBefore(link.sinceMs)) repeated.push({ ...link, sinceMs });
+      const unseenMs = yield* this.#findingUnseenMs(link, covers);
+      if (unseenMs < link.sinceMs) repeated.push({ ...link, sinceMs: unseenMs });
     }
     return [...failing, ...repeated];
+  }
+
+  /**
+   * A process can end before its first report. If the calls of a service have failed since all its instances started, the
+   * failures date from when other callers began to see the same ones.
+   */
+  *#findingUnseenMs({ caller, called, callReports, sinceMs }: FailingLink, covers: Covers): Sliced<number> {
+    const ranBefore = ({ registration, registeredAtMs }: InstanceHeader): boolean =>
+      registeredAtMs + currentMs <= sinceMs && covers(registration.metadata.environment);
+    const listed = this.#records.catalog.service(caller);
+    if (!listed || (yield* finding(listed.headers(), ranBefore))) return sinceMs;
+    const ways = new Set(callReports.map(({ id, failure }) => `${id} ${failure}`));
+    const alike = withRole(this.findings.get(called) ?? [], 'fails').filter(({ id, failure }) =>
+      ways.has(`${id} ${failure}`),
+    );
+    return alike.length > 0 ? yield* new CallPast(this.#records, called, alike).findingBeginning() : sinceMs;
   }
 
   /** Callers go around one bad instance. So their own trouble begins when the failures spread to its last sibling. */
