@@ -2,10 +2,10 @@
 
 import { formatList } from '../../shared/base/text/formats.ts';
 import { currentMs, reportEveryMs } from '../../shared/model/causes/call-reports.ts';
-import type { PastChange } from '../../shared/model/history.ts';
 import { countOf, type Shortfall } from '../../shared/replicated/drains/guard.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
+import { Ages } from './ages.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import type { ServiceReport } from './service-report.ts';
 import type { Sighting, TargetContext, TargetReading } from './target.ts';
@@ -47,13 +47,11 @@ export function alarmText({ instances, ids }: TargetReading, { failing, unnamedF
 }
 
 export class CallerGuard {
-  readonly #context: TargetContext;
-  /** When callers have had their time after each return, by its revision. A wrong wall clock cannot lengthen the wait. */
-  readonly #heardAtMs = new Map<number, number>();
+  readonly #ages: Ages;
   #hasSeenAlarm = false;
 
   constructor(context: TargetContext) {
-    this.#context = context;
+    this.#ages = new Ages(context);
   }
 
   /** Counts the instances that would remain, without those that fail their callers. */
@@ -84,7 +82,10 @@ export class CallerGuard {
       throw new HeldBack(count, `Callers report that calls to ${namesOf(failing)} fail after a restart.`);
     if (!isRepair && !hasRoom(count)) throw new HeldBack(count, alarmText(seen, report));
 
-    const leftMsOf = ({ id }: InstanceRecord): number => this.#leftMsAfter(returns.get(id));
+    const leftMsOf = ({ id }: InstanceRecord): number => {
+      const change = returns.get(id);
+      return change ? firstAlarmMs - this.#ages.msSince(change.at) : 0;
+    };
     const untried = restarted.filter((each) => !each.draining && leftMsOf(each) > 0);
     const ids = untried.map(({ id }) => id);
     const mayLackAlarms = !isRepair && (this.#hasSeenAlarm || restarted.length > 0);
@@ -97,15 +98,5 @@ export class CallerGuard {
       later,
       `Callers have ${firstAlarmMs / 1_000} s to report whether calls to ${namesOf(untried)} fail after a restart.`,
     );
-  }
-
-  #leftMsAfter(change: PastChange | undefined): number {
-    if (!change) return 0;
-    const { facilities, wallMs } = this.#context;
-    const nowMs = facilities.monotonicMs();
-    const ageMs = Math.max(0, wallMs() - Date.parse(change.at));
-    const heardAtMs = this.#heardAtMs.get(change.revision) ?? nowMs + firstAlarmMs - ageMs;
-    this.#heardAtMs.set(change.revision, heardAtMs);
-    return heardAtMs - nowMs;
   }
 }

@@ -27,6 +27,12 @@ function runsBeside(own: InstanceRecord, other: InstanceRecord): boolean {
   return sendsOwnHeartbeats(other) ? sharesAddress(own, [other]) : haveOwnHosts(own, other);
 }
 
+/** Returns whether two records, which can be from different times, stand for one server or for its successor. */
+export function isSameServer(one: InstanceRecord, other: InstanceRecord): boolean {
+  if (one.id === other.id || apartFrom(one, [other]).length === 0) return true;
+  return !runsElsewhere(one, other) && !runsBeside(one, other);
+}
+
 /** Returns the other processes that give the restart of an instance the implied minimum. */
 export function findPeers({ record, instances, ids }: Sighting): InstanceRecord[] {
   const siblings = apartFrom(record, findSiblings(record, instances, [record.id, ...ids]));

@@ -10,6 +10,7 @@ import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { alarmText, CallerGuard, countWithout, hasRoom, lookSeconds } from './caller-guard.ts';
+import { CrashLoopGuard } from './crash-loop-guard.ts';
 import { HeldBack, maxEvidenceMs, TooEarly } from './held-back.ts';
 import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
@@ -36,6 +37,7 @@ function hasRunSince({ registered_at, checks = [] }: InstanceRecord, at = ''): b
 export class Purpose {
   readonly #context: TargetContext;
   readonly #callers: CallerGuard;
+  readonly #loops: CrashLoopGuard;
   #state: State = { kind: 'undecided' };
   /** The time of the first attempt to take the turn, and whether the instance had an alarm from callers then. */
   #began: { readonly at: string; readonly hadAlarm: boolean } | undefined;
@@ -50,6 +52,7 @@ export class Purpose {
   constructor(context: TargetContext) {
     this.#context = context;
     this.#callers = new CallerGuard(context);
+    this.#loops = new CrashLoopGuard(context);
   }
 
   /** Call this before each attempt to take the turn. The first call decides. */
@@ -77,9 +80,9 @@ export class Purpose {
     const { record } = seen;
     const hasAlarm = report.failing.includes(record.id);
     this.#began ??= { at: new Date(this.#context.wallMs()).toISOString(), hadAlarm: hasAlarm };
-    // If about half of the calls fail, the alarm comes and goes, although the failures stay the same.
     const hadFailures = this.#began.hadAlarm || report.hasFailedSince(record.id, this.#began.at);
-    this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls: hasAlarm && hadFailures };
+    const repairsCalls = report.failsCalls(record.id) && hadFailures;
+    this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls };
     this.#isUntouched = seemsToWork(seen) && hasRunSince(record, report.restartingSince(record.id));
     await this.#guard(seen, report, this.#state.kind === 'planned');
     if (!record.draining && (!this.#found.isInUse || this.#found.repairsCalls)) await this.#guardRepair(seen, report);
@@ -119,6 +122,7 @@ export class Purpose {
       throw new HeldBack({ ...listed, retry_in: lookSeconds }, seen.explanation);
     // In any other case without room, the registry refuses the drain itself.
     if (this.#found.isInUse && hasRoom(listed)) {
+      await this.#loops.guard(seen, report);
       await this.#callers.guard(seen, report, this.#found.repairsCalls);
       if (!this.#found.repairsCalls) this.#guardSuperseded(seen, report);
     }

@@ -1,9 +1,15 @@
-/** Reads what the guard of the registry does not consider: the alarms of callers, and the restarts of other instances. */
+/** Reads what the guard of the registry does not consider: the alarms of callers, and the restarts and failures of other instances. */
 
 import { isBeyondReadLimit } from '../../shared/model/access/limited-reads.ts';
 import type { PastChange } from '../../shared/model/history.ts';
 import type { ServiceSummary } from '../../shared/model/service.ts';
-import { countFailing, type EnvironmentVerdict, type VacancyGroup, verdictsOf } from '../../shared/model/verdict.ts';
+import {
+  countFailing,
+  type EnvironmentVerdict,
+  type SteadyFailure,
+  type VacancyGroup,
+  verdictsOf,
+} from '../../shared/model/verdict.ts';
 import { environmentOf } from '../../shared/replicated/drains/guard.ts';
 import { defaultDueMs } from '../../shared/replicated/drains/runs.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
@@ -112,6 +118,11 @@ export async function findLostInstances(
   return removals.map(recordOf).filter(({ id }) => !listed.some((each) => each.id === id));
 }
 
+export interface KnownFailure {
+  readonly record: InstanceRecord;
+  readonly at: string;
+}
+
 /** The state of a service in the environment of one instance. */
 export class ServiceReport {
   /** The ids of the instances with an alarm from callers. */
@@ -149,10 +160,34 @@ export class ServiceReport {
     this.hasDependents = hasDependents;
   }
 
+  /** Returns whether calls to an instance fail. If about half of them do, the alarm comes and goes by chance. */
+  failsCalls(id: string): boolean {
+    return this.failing.includes(id) || this.#intermittent.some(({ instance }) => instance === id);
+  }
+
+  get #intermittent(): readonly SteadyFailure[] {
+    return this.#verdicts.flatMap(({ failing_calls }) => failing_calls?.intermittent ?? []);
+  }
+
+  /** Returns the failures that count towards flapping, each with the latest record of its instance. */
+  async recentFailures(listed: readonly InstanceRecord[]): Promise<readonly KnownFailure[]> {
+    const failures = this.#verdicts.flatMap(({ recent_failures = [] }) => recent_failures);
+    const areListed = failures.every(({ instance }) => listed.some(({ id }) => id === instance));
+    const known = areListed
+      ? listed
+      : [...listed, ...(await readLatestRemovals(this.#name, this.#context)).map(recordOf)];
+    return failures.flatMap(({ instance, at }) => {
+      const record = known.find(({ id }) => id === instance);
+      return record ? { record, at } : [];
+    });
+  }
+
   /** Returns whether the site of an instance failed its callers before a time already, and no more often since. */
   hasFailedSince(id: string, at: string): boolean {
     const steady = this.#verdicts.flatMap(({ failing_calls }) => failing_calls?.steady ?? []);
-    return steady.some(({ instance, since }) => instance === id && Date.parse(since) < Date.parse(at));
+    return [...steady, ...this.#intermittent].some(
+      ({ instance, since }) => instance === id && Date.parse(since) < Date.parse(at),
+    );
   }
 
   /** Returns since when a restart has kept an instance drained. */

@@ -1,11 +1,11 @@
 /** Follows the series of successive failures in one roster. Instances that fail side by side each have their own series. */
 
+import { flappingFailures } from '../../shared/model/verdict.ts';
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import type { InstanceObservation } from './observations.ts';
 import { togetherMs } from './serving-sites.ts';
 
-/** This many successive failures within `flappingMs` are a crash loop. */
-const flappingFailures = 3;
+/** A failure counts towards a crash loop for this long. */
 export const flappingMs = 900_000;
 
 /** A mass failure begins no more series than this. */

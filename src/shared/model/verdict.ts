@@ -61,6 +61,9 @@ export const verdictStates = {
 
 export type VerdictState = keyof typeof verdictStates;
 
+/** This many successive failures in 15 minutes are a crash loop, which gives the state `flapping`. */
+export const flappingFailures = 3;
+
 export const failureKinds = ['crash', 'check', 'heartbeats', 'source', 'restart', 'reboot', 'start'] as const;
 
 /** A `planned` vacancy raises no alarm. An `awaited` one becomes a `failure` unless an instance serves there in time. */

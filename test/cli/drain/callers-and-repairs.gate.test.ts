@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { reportRefusal } from '../../../src/server/api/access/limited-readers.ts';
-import type { EnvironmentVerdict } from '../../../src/shared/model/verdict.ts';
+import type { EnvironmentVerdict, RecentFailure } from '../../../src/shared/model/verdict.ts';
 import type { CheckRecord } from '../../../src/shared/replicated/checks/checks.ts';
 import { RegistryError } from '../../../src/shared/replicated/errors.ts';
 import { ScriptedRegistry } from './scripted-registry.ts';
@@ -117,6 +117,132 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
     const run = start();
     await pass(60_000);
     expect(run.commands).toBe(commands);
+  });
+
+  it.each([
+    ['goes on', 'b-1', 1],
+    ['waits', 'b-3', 0],
+  ])(
+    '%s beside an old alarm, if the same failures at %s are below an alarm just now',
+    async (_, instance, commands) => {
+      const since = registry.now;
+      const { failing_calls } = steadyAlarm(['b-2'], since);
+      judge({ failing_calls: failing_calls && { ...failing_calls, intermittent: [{ instance, since }] } });
+      await pass(1_000);
+      const run = start();
+      await pass(6_000);
+      expect(run.commands).toBe(commands);
+    },
+  );
+
+  describe('beside failing processes', () => {
+    let recent_failures: RecentFailure[];
+    beforeEach(() => {
+      recent_failures = [];
+    });
+
+    /** The instances are up again at each look. */
+    async function fail(times: number, ...ids: readonly string[]): Promise<void> {
+      for (let round = 0; round < times; round++) {
+        await pass(500);
+        recent_failures.push(...ids.map((instance) => ({ instance, at: registry.now })));
+        judge({ recent_failures });
+      }
+    }
+
+    it('waits with room to spare for a peer that keeps failing since its restart, until that peer is repaired', async () => {
+      addPeer('b-4');
+      await restart('b-2');
+      await fail(3, 'b-2');
+      const run = start();
+      await pass(300_000);
+      const waiting = 'waiting: b-2 keeps failing since its restart. Repair that instance first, or add --force.';
+      expect([run.commands, registry.draining, run.lines]).toEqual([0, [], [waiting]]);
+      const repair = registry.start({ id: 'b-2' });
+      await pass(60_000);
+      expect([repair.end, run.commands]).toEqual(['done', 1]);
+    });
+
+    it('counts the failures of all ids at the address of a peer', async () => {
+      const interfaces = { REST: 'http://10.0.0.4:80' };
+      const register = (id: string) => registry.register(id, { interfaces, permanent: true });
+      register('b-4');
+      await restart('b-4');
+      for (const number of [4, 5, 6]) {
+        await fail(1, `b-${number}`);
+        registry.crash(`b-${number}`, 'crashed');
+        register(`b-${number + 1}`);
+      }
+      const run = start({ waitMs: undefined });
+      await pass(1_000);
+      expect(run.end).toMatchObject({ code: 'too_few_instances', message: expect.stringContaining('keeps failing') });
+    });
+
+    it('gives its turn back at a first failure of a restarted peer, and goes on without --wait if none follows', async () => {
+      await restart('b-2');
+      const run = start({ waitMs: undefined });
+      await fail(1, 'b-2');
+      await pass(25_000);
+      expect([run.commands, registry.draining]).toEqual([0, []]);
+      await pass(20_000);
+      expect(run.commands).toBe(1);
+    });
+
+    it('does not count a peer in an older crash loop, until that peer has run for a minute', async () => {
+      await fail(3, 'b-2');
+      const run = start();
+      await pass(55_000);
+      expect([run.commands, run.lines]).toEqual([0, [expect.stringContaining('b-2 keeps failing.')]]);
+      await pass(20_000);
+      expect(run.commands).toBe(1);
+    });
+
+    it('waits if its own crash loop has ended long before that of a restarted peer', async () => {
+      await fail(3, 'b-1');
+      await pass(120_000);
+      await restart('b-2');
+      await fail(3, 'b-2');
+      const run = start();
+      await pass(60_000);
+      expect(run.commands).toBe(0);
+    });
+
+    it('does not become a repair through a crash loop that begins while it waits', async () => {
+      await restart('b-2');
+      await fail(3, 'b-2');
+      const run = start();
+      await fail(3, 'b-1');
+      await pass(60_000);
+      expect(run.commands).toBe(0);
+    });
+
+    it.each<[string, () => Promise<unknown>]>([
+      ['a single failure of a peer that was not restarted', () => fail(1, 'b-2')],
+      ['a crash loop that a restart has ended', () => fail(3, 'b-2').then(() => restart('b-2'))],
+      ['an older crash loop that leaves room', () => fail(3, 'b-2').then(() => addPeer('b-4'))],
+      [
+        'failures in a release that has reached it too',
+        async () => {
+          for (const draining of [true, false])
+            await registry.client.setMaintenance({ name: 'billing', id: 'b-1', draining });
+          await restart('b-2');
+          await fail(2, 'b-1', 'b-2');
+        },
+      ],
+      ['a crash loop of all instances', () => fail(3, 'b-1', 'b-2', 'b-3')],
+      [
+        'a loop that a restart has not cured',
+        () =>
+          fail(3, 'b-1')
+            .then(() => restart('b-2'))
+            .then(() => fail(3, 'b-2')),
+      ],
+    ])('is not delayed by %s', async (_title, prepare) => {
+      await prepare();
+      const run = start();
+      await pass(5_500);
+      expect(run.commands).toBe(1);
+    });
   });
 
   it.each([

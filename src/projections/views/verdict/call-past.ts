@@ -103,6 +103,13 @@ export class CallPast {
     return steadyMs;
   }
 
+  /** Returns the instances whose latest report continues a steady period, even if that report is below an alarm. */
+  listContinuedIds(): string[] {
+    if (this.#current.length === 0) return [];
+    const ends = new Set(this.periods('steady').map(({ lease_id, atMs }) => `${lease_id} ${atMs}`));
+    return this.#current.flatMap(({ id, lease_id, reportedMs }) => (ends.has(`${lease_id} ${reportedMs}`) ? id : []));
+  }
+
   /** Returns the periods of the present callers, without those at an instance of another environment. */
   periods(kind: PeriodKind): readonly FailingPeriod[] {
     this.#periods[kind] ??= this.#read(kind);

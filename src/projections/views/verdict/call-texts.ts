@@ -81,11 +81,10 @@ export function* describingCalls(
   const sinceMs =
     incoming.length > 0 ? yield* past.findingBeginning() : ownMs.reduce((one, other) => Math.min(one, other));
   const instances = distinct(failing).slice(0, maxNames);
-  const steady: SteadyFailure[] = [];
-  for (const instance of instances) {
-    const steadyMs = yield* past.findingSteadyMs(instance);
-    if (steadyMs !== undefined) steady.push({ instance, since: formatTimestamp(Math.round(steadyMs)) });
-  }
+  const steady = yield* listingSteady(past, instances);
+  const lulls = withRole(findings, 'fails_some').filter(({ id }) => !failing.has(id));
+  const pastOfLulls = new CallPast(records, service, lulls);
+  const intermittent = yield* listingSteady(pastOfLulls, distinct(pastOfLulls.listContinuedIds()).slice(0, maxNames));
   const failsAll =
     serving > 0 && failing.size >= serving && sumOf(fails, 'failures') >= totalShare * sumOf(fails, 'calls');
   const own = covering(findings[0]?.environment ?? assumedEnvironment);
@@ -101,8 +100,18 @@ export function* describingCalls(
     callers: callers.slice(0, maxNames),
     unreached: distinct(cutOff.map(({ name }) => name)).slice(0, maxNames),
     ...(steady.length > 0 && { steady }),
+    ...(intermittent.length > 0 && { intermittent }),
     ...(isTotal && { total: true }),
   };
+}
+
+function* listingSteady(past: CallPast, ids: readonly string[]): Sliced<SteadyFailure[]> {
+  const steady: SteadyFailure[] = [];
+  for (const instance of ids) {
+    const steadyMs = yield* past.findingSteadyMs(instance);
+    if (steadyMs !== undefined) steady.push({ instance, since: formatTimestamp(Math.round(steadyMs)) });
+  }
+  return steady;
 }
 
 /** Returns the sentences on the callers that are at fault themselves, because they are cut off or have a shortage. */

@@ -2,16 +2,19 @@
 
 import { leadingNames } from '../../../shared/base/top-n.ts';
 import type { Refusals } from '../../../shared/model/causes/refused-heartbeats.ts';
-import type { Failure } from '../../../shared/model/verdict.ts';
+import type { Failure, RecentFailure } from '../../../shared/model/verdict.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { hideSecrets } from '../../../shared/replicated/secrets.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
+import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
 import type { Vacancy } from '../../roster/roster.ts';
 import { removalOf } from '../service-past.ts';
 import type { Records } from './index.ts';
 import type { Shortage } from './shortage.ts';
+
+const maxRecentFailures = 12;
 
 /** Chooses the newest failure that leaves a vacancy, or else the unhealthy instance with the lowest id, so that all members agree. */
 export function failureOf(
@@ -28,6 +31,14 @@ export function failureOf(
     return withRefusal(shownFailure(vacancy.failure), removalOf(vacancy.of, history)?.instance, refusals);
   if (instance && standingOf(instance).hasFailed) return withRefusal(failureOfInstance(instance), instance, refusals);
   return vacancy && absenceOf(vacancy);
+}
+
+/** Lists the failures of the crash loops, and then the others. In both groups, the series that has failed last comes first. */
+export function listRecentFailures({ loopFailures, otherFailures }: Shortage): RecentFailure[] {
+  return [...otherFailures, ...loopFailures]
+    .slice(-maxRecentFailures)
+    .reverse()
+    .map(({ id, atMs }) => ({ instance: id, at: formatTimestamp(Math.round(atMs)) }));
 }
 
 /** A stored roster can have the output of a check with a secret in it. */

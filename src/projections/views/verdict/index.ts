@@ -27,7 +27,7 @@ import { findingLongVacancy } from '../unserved.ts';
 import { describingCalls } from './call-texts.ts';
 import { type CallEvidence, type CallFinding, type CallFindings, weighingCalls } from './calls.ts';
 import { findEarlierRows, summaryWithout } from './counted-once.ts';
-import { failureOf, shownFailure } from './failure.ts';
+import { failureOf, listRecentFailures, shownFailure } from './failure.ts';
 import type { LostDependents } from './needs.ts';
 import {
   beyondPreviews,
@@ -292,6 +292,7 @@ export class Verdicts {
   *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number) {
     const { usual, vacancies, failures, spare, noted, starting, newcomer } = shortage;
     const failure = failureOf(listed, shortage, this.#records);
+    const recent_failures = listRecentFailures(shortage);
     const version = newcomer && statedVersion(newcomer.version);
     return {
       failed: onePerProcess([...failures.map(({ of }) => of.id), ...spare], (id) => id, findEarlierIds(listed)).length,
@@ -301,6 +302,7 @@ export class Verdicts {
       ...(vacancies.length > 0 && { vacancies: yield* grouping(vacancies) }),
       ...(failure && { failure }),
       ...(noted?.failure && { spare_failure: shownFailure(noted.failure) }),
+      ...(recent_failures.length > 0 && { recent_failures }),
     };
   }
 

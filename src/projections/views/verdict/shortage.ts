@@ -46,6 +46,8 @@ export interface Shortage {
   readonly newcomer: InstanceObservation | undefined;
   /** The failures of a crash loop. The list is empty unless the service is flapping. */
   readonly loopFailures: Series['failures'];
+  /** The failures of the series that are still too short for a crash loop. */
+  readonly otherFailures: Series['failures'];
 }
 
 const noShortage: Shortage = {
@@ -58,6 +60,7 @@ const noShortage: Shortage = {
   starting: 0,
   newcomer: undefined,
   loopFailures: [],
+  otherFailures: [],
 };
 
 /** @param listed shows which ids belong to one process. Without it, each id counts for the alarm. */
@@ -92,6 +95,7 @@ export function* findingShortage(
   const [lacking, earlier] = [[...additional, ...vacancies], findEarlierIds(listed)];
   const awaited = vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of));
   const shown = covered && earlier.size > 0 && (yield* countingWith({ ...covered, vacancies: lacking }, earlier));
+  const series = roster.failureSeries.filter(({ environment }) => covers(environment));
   return {
     usual: shown ? shown.usual : counts.usual + additional.length,
     vacancies: onePerProcess(lacking, ({ of }) => of.id, earlier),
@@ -101,9 +105,8 @@ export function* findingShortage(
     noted: roster.notes.all().findLast((note) => isCovered(note) && isLost(note.of))?.of,
     starting: onePerProcess([...starters.filter(hasTime), ...awaited], ({ of }) => of.id, earlier).length,
     newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
-    loopFailures: roster.failureSeries
-      .filter((series) => isFlapping(series) && covers(series.environment))
-      .flatMap((series) => series.failures),
+    loopFailures: series.filter(isFlapping).flatMap((each) => each.failures),
+    otherFailures: series.flatMap((each) => (isFlapping(each) ? [] : each.failures)),
   };
 }
 

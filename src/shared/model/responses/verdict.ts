@@ -46,6 +46,13 @@ export interface Failure {
   readonly node?: string | undefined;
 }
 
+/** A failure or an unplanned restart that counts towards flapping. */
+export interface RecentFailure {
+  readonly instance: string;
+  /** RFC 3339, UTC, milliseconds. */
+  readonly at: string;
+}
+
 /** A listed instance that is drained, or in maintenance. */
 export interface DrainedInstance {
   /** Name of the service. */
@@ -91,6 +98,8 @@ export interface FailingCalls {
   readonly unreached: readonly string[];
   /** Since when the sites of those instances have failed at the present rate, also before a restart. */
   readonly steady?: readonly SteadyFailure[] | undefined;
+  /** Like steady, for at most 20 instances whose failures go on, but are below an alarm just now. */
+  readonly intermittent?: readonly SteadyFailure[] | undefined;
   /** True if nearly all reported calls to all serving instances fail, and every declared dependent reports. */
   readonly total?: boolean | undefined;
 }
@@ -155,6 +164,8 @@ export interface EnvironmentVerdict {
   readonly vacancies?: readonly VacancyGroup[] | undefined;
   /** The latest crash or expiry that has cost nothing, because an additional instance served. It raises no alarm. */
   readonly spare_failure?: Failure | undefined;
+  /** At most 12 failures of the last 15 minutes, with those of crash loops first. Absent without any. */
+  readonly recent_failures?: readonly RecentFailure[] | undefined;
   /** True if the service had served for an hour or more, and now has no instance. */
   readonly vanished?: boolean | undefined;
   /** True if expecting as many instances as serve now would end the alarm. */

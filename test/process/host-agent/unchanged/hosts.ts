@@ -33,7 +33,7 @@ export class LoopbackHost {
   readonly url: string;
   /** The next start of the agent uses these values. */
   agent: { program: string; memberUrl: string; options: readonly string[] };
-  readonly #address: string;
+  readonly address: string;
   readonly #agentPort: number;
   readonly #starts = new Map<string, () => Promise<void>>();
   readonly #running = new Map<string, ChildProcess>();
@@ -43,7 +43,7 @@ export class LoopbackHost {
     this.directory = join(cluster.directory, this.name);
     this.url = `http://127.0.0.1:${agentPort}`;
     this.agent = { program: fastProgram(), memberUrl: cluster.url(0), options: [] };
-    this.#address = `127.0.0.${10 + number}`;
+    this.address = `127.0.0.${10 + number}`;
     this.#agentPort = agentPort;
   }
 
@@ -52,7 +52,7 @@ export class LoopbackHost {
     const host = new LoopbackHost(cluster, number, agentPort);
     host.agent = { ...host.agent, ...agent };
     for (const folder of ['consul.d', 'bin']) mkdirSync(join(host.directory, folder), { recursive: true });
-    const settings = { node_name: host.name, advertise_addr: host.#address, ports: { http: agentPort, dns: -1 } };
+    const settings = { node_name: host.name, advertise_addr: host.address, ports: { http: agentPort, dns: -1 } };
     host.write('consul.d/agent.json', JSON.stringify(settings));
     host.write('bin/systemctl', systemctl);
     host.write('bin/chora-manifest', `#!/bin/sh\nexec "${process.execPath}" "${fastProgram()}" "$@"\n`);
@@ -63,6 +63,11 @@ export class LoopbackHost {
 
   write(file: string, text: string): void {
     writeFileSync(join(this.directory, file), text, { mode: 0o755 });
+  }
+
+  /** `systemctl restart` then calls the function. */
+  addUnit(unit: string, restart: () => Promise<void>): void {
+    this.#starts.set(unit, restart);
   }
 
   async #startAgent(): Promise<void> {
@@ -77,14 +82,14 @@ export class LoopbackHost {
   /** Starts a program, and returns its URL when it has registered. */
   async run(name: string, needs?: string): Promise<string> {
     const [port] = await freePorts(1);
-    const settings = JSON.stringify({ name, needs, port, address: this.#address, agentPort: this.#agentPort });
+    const settings = JSON.stringify({ name, needs, port, address: this.address, agentPort: this.#agentPort });
     this.#starts.set(name, async () => {
       const child = startProgram(process.execPath, [programFile, settings], { env: {} });
       this.#running.set(name, child);
       await once(child.stdout ?? child, 'data');
     });
     await this.restart(name);
-    return `http://${this.#address}:${port}`;
+    return `http://${this.address}:${port}`;
   }
 
   async stop(unit: string, signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {

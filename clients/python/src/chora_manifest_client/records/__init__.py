@@ -37,7 +37,7 @@ from .overview import (
     ServiceSummary,
     UpCount,
 )
-from .verdict import EnvironmentVerdict, ServiceFact, Unserved, Verdict
+from .verdict import EnvironmentVerdict, RecentFailure, ServiceFact, Unserved, Verdict
 
 __all__ = [
     "CatalogNode",
@@ -71,6 +71,7 @@ __all__ = [
     "Overview",
     "PastChange",
     "Problem",
+    "RecentFailure",
     "RecordedChange",
     "RelatedService",
     "SearchHit",

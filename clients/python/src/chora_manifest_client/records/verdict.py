@@ -4,6 +4,14 @@
 from typing import Any, NotRequired, TypedDict
 
 
+class RecentFailure(TypedDict):
+    """A failure or an unplanned restart that counts towards flapping."""
+
+    instance: str
+    #: RFC 3339, UTC, milliseconds.
+    at: str
+
+
 class EnvironmentVerdict(TypedDict):
     """The verdict on a service in one environment. Its counts count the ids of one process once."""
 
@@ -48,6 +56,8 @@ class EnvironmentVerdict(TypedDict):
     #: The latest crash or expiry that has cost nothing, because an additional instance served. It raises no alarm.
     #: Keys: kind, instance, label, reason, refused_from, node.
     spare_failure: NotRequired[dict[str, str]]
+    #: At most 12 failures of the last 15 minutes, with those of crash loops first. Absent without any.
+    recent_failures: NotRequired[list[RecentFailure]]
     #: True if the service had served for an hour or more, and now has no instance.
     vanished: NotRequired[bool]
     #: True if expecting as many instances as serve now would end the alarm.
@@ -56,7 +66,7 @@ class EnvironmentVerdict(TypedDict):
     #: service, id, label, environment, since, reason, restart, overdue.
     drained: NotRequired[list[dict[str, Any]]]
     #: Present while the reports of callers raise an alarm, even if the service has a worse state. Keys: since, text,
-    #: calls, failures, instances, instances_total, callers, unreached, steady, total.
+    #: calls, failures, instances, instances_total, callers, unreached, steady, intermittent, total.
     failing_calls: NotRequired[dict[str, Any]]
     #: One of the failed instances. Keys: kind, instance, label, reason, refused_from, node.
     failure: NotRequired[dict[str, str]]

@@ -89,6 +89,11 @@ const steadyFailure = shape('SteadyFailure', 'Since when an instance has failed 
   since: timestamp,
 });
 
+const recentFailure = shape('RecentFailure', 'A failure or an unplanned restart that counts towards flapping.', {
+  instance: instanceId,
+  at: timestamp,
+});
+
 const failingCalls = shape('FailingCalls', 'What callers by name report while their calls fail (docs/calls.md).', {
   since: timestamp.describe('When the first of these reports arrived. A restart or a release does not move it.'),
   text: z.string().describe('Who saw what, in sentences.'),
@@ -104,6 +109,10 @@ const failingCalls = shape('FailingCalls', 'What callers by name report while th
     .array(steadyFailure)
     .optional()
     .describe('Since when the sites of those instances have failed at the present rate, also before a restart.'),
+  intermittent: z
+    .array(steadyFailure)
+    .optional()
+    .describe('Like steady, for at most 20 instances whose failures go on, but are below an alarm just now.'),
   total: z
     .boolean()
     .optional()
@@ -173,6 +182,10 @@ const environmentVerdict = shape(
       .describe(
         'The latest crash or expiry that has cost nothing, because an additional instance served. It raises no alarm.',
       ),
+    recent_failures: z
+      .array(recentFailure)
+      .optional()
+      .describe('At most 12 failures of the last 15 minutes, with those of crash loops first. Absent without any.'),
     vanished: z
       .boolean()
       .optional()
