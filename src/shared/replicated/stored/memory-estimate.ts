@@ -60,9 +60,12 @@ export function estimateMemory(
 
 /** Estimates the memory of a JSON text together with the value that was parsed from it. */
 export function estimateJsonMemory(json: string, value: unknown): number {
-  // The text counts twice, because the parsed value holds copies of its strings.
-  const textBytes = 2 * json.length * (needsTwoBytes.test(json) ? 2 : 1);
-  return textBytes + estimateValues(value);
+  return estimateTextMemory(json) + estimateValues(value);
+}
+
+/** A JSON text counts twice, because the parsed value holds copies of its strings. */
+export function estimateTextMemory(json: string): number {
+  return 2 * json.length * (needsTwoBytes.test(json) ? 2 : 1);
 }
 
 /**

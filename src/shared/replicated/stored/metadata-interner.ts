@@ -89,7 +89,7 @@ export function parsedWithEnd(start: string, end: End): Registration {
 /**
  * Parses an end. Returns `null` if the text starts inside another field, or has fields besides `metadata` and `ttl`.
  */
-function parseEnd(text: string): End | null {
+export function parseEnd(text: string): End | null {
   try {
     const { metadata, ttl, ...others } = JSON.parse(`{${text.slice(1)}`) as Partial<Registration>;
     if (!metadata || !ttl || Object.keys(others).length > 0) return null;
