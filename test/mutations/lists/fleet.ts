@@ -266,8 +266,8 @@ export const fleetMutations: readonly Mutation[] = [
     problem: null,
     title: 'Lost heartbeats are reported as a crash loop',
     file: 'src/projections/views/facts/instances.ts',
-    search: 'const claim = failures.every(',
-    replacement: 'const claim = failures.slice(0, 0).every(',
+    search: 'const claim = loops.every(',
+    replacement: 'const claim = loops.slice(0, 0).every(',
     caughtBy: [{ test: 'test/projections/views/why/seen.gate.test.ts', named: 'misses its heartbeats' }],
   },
   {
