@@ -21,6 +21,8 @@ export function isNetwork(text: string): boolean {
  * @param networks addresses or CIDR ranges that `isNetwork` accepts
  */
 export function inNetworks(networks: readonly string[]): (address: string) => boolean {
+  // A `BlockList` takes microseconds even if it is empty, and most members trust no proxy.
+  if (networks.length === 0) return () => false;
   // Each family has its own list, because in a shared list `::/0` would include all of IPv4.
   const lists = { ipv4: new BlockList(), ipv6: new BlockList() };
   for (const network of networks) {
