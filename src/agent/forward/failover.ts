@@ -150,8 +150,7 @@ export class Failover {
     isHopeless: () => boolean,
   ): Promise<Served | NoResponseError> {
     const pool = this.#pool;
-    const leaving = new AbortController();
-    const ending = new Ending([plan.signal, this.#closing.signal, leaving.signal]);
+    const ending = new Ending([plan.signal, this.#closing.signal]);
     let isStreaming = false;
     let silences = 0;
     const found = (finding: MemberReadiness) => {
@@ -159,9 +158,9 @@ export class Failover {
       // A request that cannot move gives its member more chances, because the member may only be overloaded.
       const canMove = plan.isRepeatable && !isStreaming && pool.hasWorking;
       const chances = canMove || (!isStreaming && isHopeless()) ? 1 : maxSilences;
-      if (silences >= chances) leaving.abort(new Error(silenceText));
+      if (silences >= chances) ending.abort(new Error(silenceText));
       // A member without a leader learns of no changes, so a blocking query would wait there in vain.
-      if (canMove && finding === 'unready' && plan.lane === 'blocking') leaving.abort(new Error('it is not ready'));
+      if (canMove && finding === 'unready' && plan.lane === 'blocking') ending.abort(new Error('it is not ready'));
     };
     const stopObserving = pool.observe(known, { probeEveryMs: plan.probeEveryMs, found });
     const end = () => {
@@ -174,7 +173,7 @@ export class Failover {
       const reply = await this.#laneOf(plan.lane).run(ending.signal, async () => {
         cancelTimer = this.#facilities.after(limitMs, () => {
           pool.suspect(known);
-          leaving.abort(new Error(`no response within ${Math.round(limitMs)} ms`));
+          ending.abort(new Error(`no response within ${Math.round(limitMs)} ms`));
         });
         await pool.prove(known, ending.signal);
         return known.member.send(plan.request(), ending.signal);

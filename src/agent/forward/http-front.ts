@@ -44,6 +44,8 @@ const closeGraceMs = 1_000;
 /** A body of this size is accepted even while the agent holds too many bytes, because it can be a heartbeat. */
 const shortBodyBytes = 4 * 1024;
 
+const neverAborted = new AbortController().signal;
+
 /** The statuses of the agent's own errors, in Manifest's API and in Consul's. */
 const statuses: Partial<Record<RegistryError['code'], readonly [own: number, consul: number]>> = {
   invalid_parameter: [400, 400],
@@ -168,7 +170,7 @@ export class HttpFront {
       const { 'content-length': _, ...passed } = headersToPassOn(request.headers);
       const [headers, token] = [{ ...passed, via }, tokenIn(request.headers, kind)];
       // A write goes on without its caller, because a program can send its deregistration and exit.
-      const signal = kind.isRead || kind.lane === 'blocking' ? gone.signal : new AbortController().signal;
+      const signal = kind.isRead || kind.lane === 'blocking' ? gone.signal : neverAborted;
       const reply = await this.#holding({ method, target, kind, headers, body, token, isLocal, isFromOwnPage, signal });
       if (!isOver && !reply.rest && reply.body.length > largeBytes) release = this.#holdLarge(reply.body);
       else hold(reply.body.length);

@@ -43,15 +43,17 @@ export class Ending {
     for (const source of this.#sources) source.removeEventListener('abort', this.#follow);
   }
 
-  readonly #follow = (): void => {
+  /** Aborts the signal now. This is cheaper than a further source. */
+  abort(reason: unknown): void {
     this.release();
-    this.#controller.abort(this.#sources.find(({ aborted }) => aborted)?.reason);
-  };
+    this.#controller.abort(reason);
+  }
+
+  readonly #follow = (): void => this.abort(this.#sources.find(({ aborted }) => aborted)?.reason);
 
   readonly #expire = (): void => {
     this.#timedOut = true;
-    this.release();
-    this.#controller.abort(new DOMException('The time is up.', 'TimeoutError'));
+    this.abort(new DOMException('The time is up.', 'TimeoutError'));
   };
 }
 

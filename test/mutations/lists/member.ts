@@ -489,7 +489,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A batch of heartbeats keeps quiet about those that are gone',
     file: 'src/member/service/heartbeats.ts',
-    search: 'return { renewed: targets.length - failed.length, failed: [...malformed, ...failed] };',
+    search: 'return { renewed: targets.length + malformed.length - failed.length, failed };',
     replacement: 'return { renewed: targets.length, failed: [] };',
     caughtBy: [
       { test: 'test/member/service/local-registry.gate.test.ts' },

@@ -45,6 +45,15 @@ describe('the time of a turn', () => {
     expect(timers).toEqual([]);
   });
 
+  test('is booked in advance by callers that continue together, so that only some of them get it', async () => {
+    const book = () => scheduler.book('request', 3);
+    expect(Array.from({ length: 6 }, book)).toEqual([true, true, true, true, false, false]);
+    run('watch', 'a', 1);
+    expect(done).toEqual([]);
+    expect(await turn()).toEqual(['a']);
+    expect(book()).toBe(true);
+  });
+
   test('lets the short steps of long work follow each other until it is used up', async () => {
     void (async () => {
       for (const name of 'abc') await scheduler.whenFree({ client: 'one' }).then(piece(name, 6));
