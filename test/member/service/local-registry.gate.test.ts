@@ -496,6 +496,9 @@ describe('a read', () => {
     const turn = vi.spyOn(world.scheduler, 'waitInLane');
     world.machine.register('one', 'only');
     await world.registry.getInstances('one', {});
+    expect(turn).not.toHaveBeenCalled();
+    vi.spyOn(world.scheduler, 'isFree').mockReturnValue(false);
+    await world.registry.getInstances('one', {});
     await world.registry.list({ limit: 1 });
     expect(world.registry.getInstances('one', {}, { consistency: 'stale' })).toMatchObject({ value: [{ id: 'only' }] });
     expect(turn.mock.calls.map(([lane]) => lane)).toEqual(['request', 'long']);
@@ -522,7 +525,10 @@ describe('a read', () => {
       expect(completing).toHaveBeenCalledTimes(1);
     }
     while (slices < 100) await new Promise((resolve) => setImmediate(resolve));
+    // A lookup uses no index, so the first lookups after a restart do not compete with a repair.
     await world.registry.getInstances('svc', {});
+    expect(completing).toHaveBeenCalledTimes(1);
+    await world.registry.list({});
     expect(completing).toHaveBeenCalledTimes(2);
   });
 
