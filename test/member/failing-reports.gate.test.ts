@@ -7,6 +7,7 @@ import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { ClientShares } from '../../src/member/service/client-shares.ts';
 import { Watch } from '../../src/member/service/watch.ts';
 import { AdviceLog } from '../../src/member/status/advice-log.ts';
+import { ChangeLog } from '../../src/member/status/change-log.ts';
 import { ReplacementDetector } from '../../src/member/status/replacement-detector.ts';
 import { CallReportStore } from '../../src/projections/history/call-report-store.ts';
 import { History } from '../../src/projections/history/history.ts';
@@ -75,6 +76,8 @@ test.each<[string, string, object]>([
   ['listeners', 'applied', ReplacementDetector.prototype],
   ['listeners', 'ended', ClientShares.prototype],
   ['status', 'tick', AdviceLog.prototype],
+  ['status', 'applied', ChangeLog.prototype],
+  ['status', 'flush', ChangeLog.prototype],
   ['status', 'takeGossip', CallReportStore.prototype],
   ['metrics', 'writeCompleted', silentMetrics],
 ])(

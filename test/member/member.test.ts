@@ -349,7 +349,7 @@ test('all members name the one whose clock is wrong', async () => {
   await clock.during(cluster.start(), 'the start');
   const logged = () => cluster.logged.map((line) => JSON.parse(line)).filter(({ msg }) => /^The clock of/.test(msg));
   await clock.until(() => logged().length === ids.length, 'a warning of each member');
-  expect(logged().map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
+  expect(logged().map(({ node }) => node)).toEqual(expect.arrayContaining(ids));
   for (const { msg } of logged()) expect(msg).toMatch(/^The clock of b differs .* are wrong while b leads\.$/);
   expect(Math.abs(cluster.member('a').cluster.clockOffsetMs)).toBeLessThan(5_000);
   await clock.during(cluster.stop(), 'the stop');
@@ -366,7 +366,7 @@ test('all members name the one whose disk hangs, and another one leads', async (
   written.catch(() => {});
   const warned = () =>
     ids.filter((id) =>
-      cluster.logged.some((line) => line.includes(`"id":"${id}"`) && line.includes(`disk of ${slow} is`)),
+      cluster.logged.some((line) => line.includes(`"node":"${id}"`) && line.includes(`disk of ${slow} is`)),
     );
   await clock.until(() => warned().length === ids.length, 'a warning of each member');
   expect(cluster.leading).not.toBe(slow);

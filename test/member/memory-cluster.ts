@@ -62,8 +62,10 @@ export class MemoryCluster {
   readonly clockAheadMs = new Map<string, number>();
   /** The free space that the disk of a member reports. */
   readonly freeDiskBytes = new Map<string, number>();
-  /** Warnings and errors that members logged, as JSON. */
+  /** The lines that members logged, as JSON. */
   readonly logged: string[] = [];
+  /** Members log from this level on, from their next start on. */
+  logLevel = process.env.TEST_LOG ?? 'warn';
   /** Removed instances that the metrics of each member counted since its start. */
   readonly removed = new Map<string, number>();
   /** Changes of leader that the metrics of each member counted since its start. */
@@ -108,7 +110,7 @@ export class MemoryCluster {
           probes: this.probes,
           archive: this.archives.get(id),
           transport: this.network.transport(id, { peers: initialVoters }),
-          logger: pino({ level: process.env.TEST_LOG ?? 'warn', base: { id } }, { write: (line) => this.#log(line) }),
+          logger: pino({ level: this.logLevel, base: { node: id } }, { write: (line) => this.#log(line) }),
           metrics: {
             ...silentMetrics,
             leaderChanged: () => void this.leaderChanges.set(id, (this.leaderChanges.get(id) ?? 0) + 1),
