@@ -49,5 +49,6 @@ export const background: readonly string[] = [
  */
 export const underLoad: readonly string[] = [
   'test/process/cluster/faults.gate.test.ts',
+  'test/process/cluster/short-chaos.long.test.ts',
   'test/process/released-packages/rolling-upgrade.gate.test.ts',
 ];

@@ -24,3 +24,9 @@ test('a tool gets its arguments, and sets the exit code', () => {
     stderr: expect.stringContaining('--jobs must be'),
   });
 });
+
+test.each(tools.filter(({ hasHelp }) => hasHelp))('the help of $name builds nothing', ({ name }) => {
+  // Without a PATH, a build would fail because it finds no npm.
+  const help = spawnSync(process.execPath, [...dispatcher, name, '--help'], { encoding: 'utf8', env: { PATH: '' } });
+  expect(help).toMatchObject({ status: 0, stdout: expect.stringContaining('--'), stderr: '' });
+});

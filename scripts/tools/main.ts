@@ -16,8 +16,11 @@ const [name = '--help', ...parameters] = process.argv.slice(2);
 const tool = tools.find((each) => each.name === name);
 
 if (tool) {
-  const { status } = tool.before ? spawnSync(tool.before, { shell: true, stdio: 'inherit' }) : { status: 0 };
-  if (status !== 0) process.exit(status ?? 1);
+  if (tool.before && !(tool.hasHelp && parameters.includes('--help'))) {
+    console.error(`Running "${tool.before}" first...`);
+    const { status } = spawnSync(tool.before, { shell: true, stdio: 'inherit' });
+    if (status !== 0) process.exit(status ?? 1);
+  }
   // The tool runs in this process, so that it gets the signals and sets the exit code.
   const file = resolve(tool.file);
   process.argv = [process.execPath, file, ...parameters];

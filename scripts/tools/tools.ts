@@ -5,6 +5,8 @@ export interface Tool {
   readonly file: string;
   /** A shell command that must succeed before the program runs. */
   readonly before?: string;
+  /** The program prints its usage for `--help`, which needs no `before`. */
+  readonly hasHelp?: true;
 }
 
 const build = 'npm run --silent build';
@@ -37,6 +39,7 @@ export const tools: readonly Tool[] = [
     summary: 'Injects faults into a cluster of real processes.',
     file: 'test/chaos/main.ts',
     before: build,
+    hasHelp: true,
   },
   { name: 'simulate:clients', summary: 'Runs clients for many virtual hours.', file: 'scripts/client-hours.ts' },
   {
@@ -49,12 +52,14 @@ export const tools: readonly Tool[] = [
     summary: 'Sends hostile requests to a member with a small heap.',
     file: 'scripts/memory/main.ts',
     before: build,
+    hasHelp: true,
   },
   {
     name: 'soak',
     summary: 'Runs an hour of load, and checks that nothing leaks.',
     file: 'scripts/soak/main.ts',
     before: build,
+    hasHelp: true,
   },
   {
     name: 'bench',
@@ -67,6 +72,7 @@ export const tools: readonly Tool[] = [
     summary: 'Measures Manifest beside Consul.',
     file: 'scripts/bench/consul/main.ts',
     before: build,
+    hasHelp: true,
   },
   {
     name: 'bench:calls',
@@ -97,6 +103,7 @@ export const tools: readonly Tool[] = [
     summary: 'Measures the CPU time of every request, beside Consul.',
     file: 'scripts/bench/survey/main.ts',
     before: build,
+    hasHelp: true,
   },
   { name: 'bench:tasks', summary: 'Measures the quality of the search by task.', file: 'scripts/bench/tasks.ts' },
   {

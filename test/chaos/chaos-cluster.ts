@@ -9,6 +9,8 @@ export interface ChaosClusterOptions {
   readonly members: number;
   /** A source of chance in `[0, 1)` for the links. */
   readonly fraction: () => number;
+  /** Mounts a file system for the last member, if this process may. */
+  readonly hasSmallDisk?: boolean;
 }
 
 /**
@@ -35,17 +37,17 @@ export class ChaosCluster {
   /** Where each member's log was when its process started. */
   readonly #logStartBytes: number[];
 
-  private constructor(processes: Cluster, network: Network) {
+  private constructor(processes: Cluster, network: Network, hasSmallDisk: boolean) {
     this.processes = processes;
     this.network = network;
     this.#controls = processes.members.map(({ id }) => new ControlFile(join(processes.directory, `${id}.controls`)));
     this.#logStartBytes = processes.members.map(() => 0);
-    this.smallDisk = SmallDisk.mount(this.#diskOf(this.smallDiskMember));
+    this.smallDisk = hasSmallDisk ? SmallDisk.mount(this.#diskOf(this.smallDiskMember)) : 'no file system was mounted';
   }
 
-  static async start({ members, fraction }: ChaosClusterOptions): Promise<ChaosCluster> {
+  static async start({ members, fraction, hasSmallDisk = false }: ChaosClusterOptions): Promise<ChaosCluster> {
     const processes = await Cluster.start({ nodes: members, manual: true, hasDefaultTimers: true, env: settings });
-    const cluster = new ChaosCluster(processes, await Network.open(processes.members, fraction));
+    const cluster = new ChaosCluster(processes, await Network.open(processes.members, fraction), hasSmallDisk);
     try {
       for (const member of cluster.all) cluster.startMember(member);
       await processes.ready(180_000);

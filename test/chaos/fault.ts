@@ -32,8 +32,10 @@ export interface Fault {
   readonly mayColdStart: boolean;
   /** No other fault accompanies this fault. */
   readonly comesAlone?: boolean;
-  /** Why it cannot happen on this machine; `null` when it can. */
-  impossible(cluster: ChaosCluster): string | null;
+  /** The fault can take half a minute, so it does not begin in the last minute of a run. */
+  readonly isLong?: boolean;
+  /** The fault needs a file system of its own, which only root can mount. */
+  readonly needsSmallDisk?: boolean;
   /** Resolves when the fault is in force. @throws when it cannot be brought about */
   begin(scene: Scene): Promise<ActiveFault>;
 }
@@ -43,9 +45,9 @@ export function fault(
   name: string,
   kind: FaultKind,
   begin: Fault['begin'],
-  more: Partial<Pick<Fault, 'keepsMajority' | 'mayColdStart' | 'comesAlone' | 'impossible'>> = {},
+  more: Partial<Pick<Fault, 'keepsMajority' | 'mayColdStart' | 'comesAlone' | 'isLong' | 'needsSmallDisk'>> = {},
 ): Fault {
-  return { name, kind, keepsMajority: true, mayColdStart: false, impossible: () => null, begin, ...more };
+  return { name, kind, keepsMajority: true, mayColdStart: false, begin, ...more };
 }
 
 export function nameOf(member: number): string {

@@ -12,8 +12,8 @@ const help = `Runs a cluster of real processes under faults, and checks all that
 
   npm run chaos -- [options]
 
-  --minutes N        how long; every fault comes once all the same (default 5)
-  --seed TEXT        plans the same faults again; how processes run is not in its hands (default: a new one)
+  --minutes N        begins no fault after this time, such as 0.5 (default: until each fault has happened once)
+  --seed TEXT        plans the same faults again, but cannot repeat their timing (default: a new seed)
   --members 3|5      (default 3)
   --faults A,B,…     only these (default: all)
   --watchers N       watches that are open meanwhile (default 100)
@@ -22,12 +22,15 @@ const help = `Runs a cluster of real processes under faults, and checks all that
 
 Faults: ${allFaults.map(({ name }) => name).join(', ')}
 
+For full-disk and read-only-disk, a run as root mounts a small tmpfs in the temporary folder, and unmounts it at the end.
+Other users skip these two faults.
+
 Exit codes: ${exitCodes.passed} passed, ${exitCodes.failed} failed, ${exitCodes.badInput} bad input.
 `;
 
 interface Given {
   readonly seed: string;
-  readonly minutes: number;
+  readonly minutes: number | null;
   readonly members: number;
   readonly faults: readonly Fault[];
   readonly watchers: number;
@@ -39,7 +42,7 @@ function readArguments(parameters: readonly string[]): Given | null {
   const { values } = parseArgs({
     args: [...parameters],
     options: {
-      minutes: { type: 'string', default: '5' },
+      minutes: { type: 'string' },
       seed: { type: 'string', default: randomBytes(4).toString('hex') },
       members: { type: 'string', default: '3' },
       faults: { type: 'string' },
@@ -49,8 +52,9 @@ function readArguments(parameters: readonly string[]): Given | null {
     },
   });
   if (values.help) return null;
-  const minutes = Number(values.minutes);
-  if (!(minutes > 0)) throw new Error(`--minutes must be a number above 0; "${values.minutes}" is not.`);
+  const minutes = values.minutes === undefined ? null : Number(values.minutes);
+  if (minutes !== null && !(minutes > 0))
+    throw new Error(`--minutes must be a number above 0; "${values.minutes}" is not.`);
   const members = Number(values.members);
   if (members !== 3 && members !== 5) throw new Error(`--members must be 3 or 5; "${values.members}" is not.`);
   const watchers = Number(values.watchers);
@@ -84,18 +88,18 @@ async function main(parameters: readonly string[]): Promise<number> {
   const interrupted = new AbortController();
   // A second signal ends the program at once, and leaves processes and mounts behind.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
-  const say = (line: string) => process.stdout.write(`${line}\n`);
-  say(`seed ${seed}, ${members} members, ${minutes} minutes, faults: ${faults.map(({ name }) => name).join(', ')}`);
+  const say = (line: string) => process.stdout.write(`${process.uptime().toFixed(0).padStart(4)} s  ${line}\n`);
+  say(`seed ${seed}, ${faults.length} kinds of faults, ${minutes === null ? 'each once' : `for ${minutes} minutes`}`);
   const report = await runChaos({
     seed,
     members,
     faults,
     watchers,
-    lastsMs: minutes * 60_000,
+    lastsMs: minutes && minutes * 60_000,
     say,
     signal: interrupted.signal,
   });
-  say(`\n${describeRun(report)}`);
+  process.stdout.write(`\n${describeRun(report)}`);
   if (jsonFile !== null) writeFileSync(jsonFile, `${JSON.stringify(report, null, 2)}\n`);
   return exitCodes[report.verdict];
 }

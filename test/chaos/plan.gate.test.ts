@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { allFaults, faultsNamed } from './catalogue.ts';
-import { plan, randomOf, type Step } from './plan.ts';
+import { fitsInto, plan, randomOf, type Step } from './plan.ts';
 
 function steps(seed: string, count: number): Step[] {
   const planned = plan(seed, allFaults);
@@ -47,4 +47,13 @@ describe('a plan of faults', () => {
 test('a fault that is not known is refused with the names of those that are', () => {
   expect(faultsNamed(['kill-all']).map(({ name }) => name)).toEqual(['kill-all']);
   expect(() => faultsNamed(['kill-al'])).toThrow(/'kill-al'.*kill-leader/);
+});
+
+test('a long fault does not begin in the last minute, unless a run has no other faults', () => {
+  const [short, long] = [faultsNamed(['kill-leader']), faultsNamed(['add-member'])];
+  const stepOf = (faults: typeof long) => plan('a', faults).next().value;
+  expect(fitsInto(1_000, stepOf(short), allFaults)).toBe(true);
+  expect(fitsInto(59_000, stepOf(long), allFaults)).toBe(false);
+  expect(fitsInto(61_000, stepOf(long), allFaults)).toBe(true);
+  expect(fitsInto(1_000, stepOf(long), long)).toBe(true);
 });

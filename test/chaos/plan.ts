@@ -43,3 +43,9 @@ export function* plan(seed: string, faults: readonly Fault[]): Generator<Step, n
 export function randomOf(seed: string, { number }: Step, { name }: Fault): SimulatedRandom {
   return new SimulatedRandom(`${seed}/step-${number}/${name}`);
 }
+
+/** Whether a step may begin with this much time left. If all faults of a run are long, they must begin anyway. */
+export function fitsInto(leftMs: number, step: Step, faults: readonly Fault[]): boolean {
+  const isLong = (fault: Fault) => fault.isLong;
+  return leftMs >= 60_000 || !step.faults.some(isLong) || faults.every(isLong);
+}

@@ -29,6 +29,7 @@ const report: RunReport = {
     step('partition'),
   ],
   skipped: [{ fault: 'full-disk', reason: 'no mounts here' }],
+  notReached: [],
   traffic: counts,
   leases,
   locks: { keyOperations: 500, lockOperations: 400, grants: 40, renewalsOfHolders: 90, lostLeases: 2 },

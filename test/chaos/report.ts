@@ -45,6 +45,7 @@ export function describeRun(report: RunReport): string {
   const lines = [
     ...table([['fault', 'times', 'longest without a write', 'longest until all served'], ...rows]),
     ...report.skipped.map(({ fault, reason }) => `skipped ${fault}: ${reason}`),
+    ...(report.notReached.length > 0 ? [`no time was left for ${report.notReached.length} other kinds of faults`] : []),
     '',
     `clients     ${traffic.acknowledgedWrites} acknowledged writes, ${traffic.reads} reads, ` +
       `${traffic.unknown} without an answer, ${traffic.refused} refused`,

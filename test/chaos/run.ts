@@ -7,7 +7,8 @@ import type { Fault } from './fault.ts';
 import { readAllAtTheEnd } from './final-reads.ts';
 import type { LeaseCounts } from './leases.ts';
 import type { ObserverCounts } from './observers/observers.ts';
-import { plan } from './plan.ts';
+import { fitsInto, plan } from './plan.ts';
+import { sizeMebibytes } from './small-disk.ts';
 import { Stage } from './stage.ts';
 import { pause, play, progress, type StepReport } from './step.ts';
 import type { TrafficCounts } from './traffic.ts';
@@ -21,8 +22,8 @@ export interface RunOptions {
   readonly seed: string;
   readonly members: number;
   readonly faults: readonly Fault[];
-  /** No step begins later than this, once every fault has happened. */
-  readonly lastsMs: number;
+  /** No step begins later than this. With `null`, the run ends when every fault has happened once. */
+  readonly lastsMs: number | null;
   /** How many watches to open besides those of the Python client and the command line. */
   readonly watchers: number;
   readonly say: (line: string) => void;
@@ -37,6 +38,8 @@ export interface RunReport {
   readonly durationMs: number;
   readonly steps: readonly StepReport[];
   readonly skipped: readonly { readonly fault: string; readonly reason: string }[];
+  /** The time was over before these faults had their turn. */
+  readonly notReached: readonly string[];
   readonly traffic: TrafficCounts;
   readonly leases: LeaseCounts;
   readonly locks: LockCounts;
@@ -61,17 +64,29 @@ export interface RunReport {
 /** Runs a cluster under planned faults, and checks all that its clients saw. */
 export async function runChaos(options: RunOptions): Promise<RunReport> {
   const beganMs = performance.now();
-  const stage = await Stage.set(options.seed, options.members);
+  const { say } = options;
+  const onSmallDisk = options.faults.filter(({ needsSmallDisk }) => needsSmallDisk).map(({ name }) => name);
+  if (onSmallDisk.length > 0) {
+    say(
+      `for ${onSmallDisk.join(' and ')}, a run as root mounts a tmpfs of ${sizeMebibytes} MiB below ${tmpdir()}, ` +
+        'and unmounts it at the end',
+    );
+  }
+  say(`starting ${options.members} members`);
+  const stage = await Stage.set(options.seed, options.members, onSmallDisk.length > 0);
   try {
+    const { smallDisk } = stage.cluster;
+    const skipped = typeof smallDisk === 'string' ? onSmallDisk.map((fault) => ({ fault, reason: smallDisk })) : [];
+    for (const { fault, reason } of skipped) say(`skipped ${fault}: ${reason}`);
+    const possible = options.faults.filter(({ name }) => !skipped.some(({ fault }) => fault === name));
+    say(`starting the clients and ${options.watchers} watches`);
     await stage.observers.start(options.watchers);
-    const skipped = options.faults.flatMap((fault) => {
-      const reason = fault.impossible(stage.cluster);
-      return reason === null ? [] : [{ fault: fault.name, reason }];
-    });
-    const faults = options.faults.filter((fault) => fault.impossible(stage.cluster) === null);
-    for (const { fault, reason } of skipped) options.say(`skipped ${fault}: ${reason}`);
-    const steps = await playAll(stage, faults, options);
+    const { steps, begun } = await playAll(stage, possible, options);
+    // A run with a time limit answers only for the faults that had their turn.
+    const faults = options.lastsMs === null ? possible : possible.filter((fault) => begun.has(fault));
+    say('the faults are over; waiting for the last leases to expire');
     const end = await comeToRest(stage);
+    say('checking what the clients saw');
     const { traffic } = stage;
     const changes = changesIn(faults);
     const checkResult = checkTraffic(traffic, changes);
@@ -88,6 +103,7 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
       durationMs: performance.now() - beganMs,
       steps,
       skipped,
+      notReached: possible.filter((fault) => !faults.includes(fault)).map(({ name }) => name),
       traffic: traffic.counts,
       leases,
       locks: stage.locks.counts,
@@ -108,27 +124,36 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
   }
 }
 
-async function playAll(stage: Stage, faults: readonly Fault[], options: RunOptions): Promise<StepReport[]> {
+async function playAll(
+  stage: Stage,
+  faults: readonly Fault[],
+  options: RunOptions,
+): Promise<{ readonly steps: readonly StepReport[]; readonly begun: ReadonlySet<Fault> }> {
   const reports: StepReport[] = [];
+  const begun = new Set<Fault>();
   const startedMs = performance.now();
-  const isOver = () => reports.length >= faults.length && performance.now() - startedMs >= options.lastsMs;
+  const leftMs = () => startedMs + (options.lastsMs ?? Number.POSITIVE_INFINITY) - performance.now();
   stage.start();
   await progress(stage, startedMs, 'before any fault');
   for (const step of faults.length > 0 ? plan(options.seed, faults) : []) {
+    if (!fitsInto(leftMs(), step, faults)) continue;
+    const names = step.faults.map(({ name }) => name).join(' with ');
+    options.say(`step ${step.number}: ${names}`);
+    for (const fault of step.faults) begun.add(fault);
     try {
       const report = await play(stage, options.seed, step);
       reports.push(report);
       options.say(tell(report));
     } catch (error) {
       // What comes after is not what was planned: the run ends, and is checked as far as it went.
-      const names = step.faults.map(({ name }) => name).join(' with ');
       stage.traffic.violation(`step ${step.number}, ${names}: ${messageOf(error)}`);
       break;
     }
-    if (isOver() || options.signal?.aborted) break;
+    const isOver = options.lastsMs === null ? reports.length >= faults.length : leftMs() <= step.restMs;
+    if (isOver || options.signal?.aborted) break;
     await pause(step.restMs);
   }
-  return reports;
+  return { steps: reports, begun };
 }
 
 /** Heals all, ends the clients, and looks at what is left. */
@@ -183,10 +208,10 @@ function keep(
   return directory;
 }
 
-function tell({ step, faults, what, durationMs, recoveryMs, longestGapMs }: StepReport): string {
+function tell({ step, what, durationMs, recoveryMs, longestGapMs }: StepReport): string {
   const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
   return (
-    `step ${step}: ${faults.join(' with ')} (${what}), ${seconds(durationMs)}, ` +
+    `step ${step} is over (${what}), ${seconds(durationMs)}, ` +
     `serving ${seconds(recoveryMs)} after it, longest time without an acknowledged write ${seconds(longestGapMs)}`
   );
 }

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 
-const sizeMebibytes = 96;
+export const sizeMebibytes = 96;
 const pieceBytes = 256 * 1024;
 
 /** A file system of its own for one member's data, so that it can be filled up or made read-only alone. */

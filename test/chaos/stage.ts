@@ -48,9 +48,9 @@ export class Stage {
     );
   }
 
-  static async set(seed: string, members: number): Promise<Stage> {
+  static async set(seed: string, members: number, hasSmallDisk: boolean): Promise<Stage> {
     const random = new SimulatedRandom(`${seed}/links`);
-    return new Stage(await ChaosCluster.start({ members, fraction: () => random.fraction() }), seed);
+    return new Stage(await ChaosCluster.start({ members, hasSmallDisk, fraction: () => random.fraction() }), seed);
   }
 
   start(): void {

@@ -10,7 +10,7 @@
  * - A lock's new holder gets no higher fencing token than the previous holder.
  * - A lock stays blocked after all faults have ended.
  * - The members end with different states.
- * - A requested fault never happened.
+ * - A requested fault never happened, although the run had no time limit.
  */
 import { type CheckResult, checkHistory } from '../linearizability/checker.ts';
 import { registryModel, type SpontaneousChanges } from '../linearizability/models/registry.ts';

@@ -10,8 +10,6 @@ function smallDiskOf({ smallDisk }: ChaosCluster): SmallDisk {
   return smallDisk;
 }
 
-const needsSmallDisk = ({ smallDisk }: ChaosCluster) => (typeof smallDisk === 'string' ? smallDisk : null);
-
 async function fullDisk(scene: Scene): Promise<ActiveFault> {
   const { cluster } = scene;
   const member = cluster.smallDiskMember;
@@ -111,8 +109,8 @@ async function wipedDirectory(scene: Scene): Promise<ActiveFault> {
 }
 
 export const diskFaults: readonly Fault[] = [
-  fault('full-disk', 'disk', fullDisk, { impossible: needsSmallDisk }),
-  fault('read-only-disk', 'disk', readOnlyDisk, { impossible: needsSmallDisk }),
+  fault('full-disk', 'disk', fullDisk, { needsSmallDisk: true }),
+  fault('read-only-disk', 'disk', readOnlyDisk, { needsSmallDisk: true }),
   fault('failing-disk', 'disk', failingDisk),
   fault('slow-disk', 'disk', slowDisk),
   fault('flipped-byte', 'disk', flippedByte),

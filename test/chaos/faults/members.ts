@@ -50,9 +50,9 @@ async function replaceMember(scene: Scene, isLost: boolean): Promise<ActiveFault
 }
 
 export const memberFaults: readonly Fault[] = [
-  fault('add-member', 'process', addMember),
-  fault('replace-member', 'process', (scene) => replaceMember(scene, false)),
-  fault('replace-lost-member', 'process', (scene) => replaceMember(scene, true)),
+  fault('add-member', 'process', addMember, { isLong: true }),
+  fault('replace-member', 'process', (scene) => replaceMember(scene, false), { isLong: true }),
+  fault('replace-lost-member', 'process', (scene) => replaceMember(scene, true), { isLong: true }),
   fault('drain-leader', 'process', async ({ cluster: { processes } }) => {
     const id = nameOf(await processes.leader());
     // The member keeps running, so its drain need not wait until the other faults have healed.

@@ -96,6 +96,6 @@ async function slowMember({ cluster, traffic, random }: Scene, isLeader: boolean
 
 /** They come alone, because the bound holds only while the other members are healthy. */
 export const slowMemberFaults: readonly Fault[] = [
-  fault('slow-follower-disk', 'disk', (scene) => slowMember(scene, false), { comesAlone: true }),
-  fault('slow-leader-disk', 'disk', (scene) => slowMember(scene, true), { comesAlone: true }),
+  fault('slow-follower-disk', 'disk', (scene) => slowMember(scene, false), { comesAlone: true, isLong: true }),
+  fault('slow-leader-disk', 'disk', (scene) => slowMember(scene, true), { comesAlone: true, isLong: true }),
 ];

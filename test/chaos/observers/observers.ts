@@ -182,7 +182,9 @@ export class Observers {
   }
 
   async #keep(client: ManifestClient, name: string, id: string): Promise<void> {
-    this.#kept.push(await client.keepRegistered(registration(name, id, { ttl: keptTtl }), { keepTrying: true }));
+    // Heartbeats must fail during some faults. Without the hook, the client's warnings would bury the progress of the run.
+    const options = { keepTrying: true, onFailure: () => {} };
+    this.#kept.push(await client.keepRegistered(registration(name, id, { ttl: keptTtl }), options));
   }
 
   /** Two thirds read Server-Sent Events themselves, the others use the TypeScript client over REST or gRPC. */

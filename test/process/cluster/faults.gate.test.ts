@@ -36,7 +36,7 @@ test('clients of every kind see one linearizable history while members and conne
     members: 3,
     faults: faultsNamed(faults),
     watchers: 100,
-    lastsMs: 0,
+    lastsMs: null,
     say: (line) => console.log(line),
   });
   console.log(describeRun(report));
