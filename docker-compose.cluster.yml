@@ -3,6 +3,8 @@
 #
 #   docker compose -f docker-compose.cluster.yml up --build
 #
+# Add `--profile gateway` before `up` for the separate REST gateway, at 8700.
+#
 # This file opens the members to clients without TLS and tokens. Set MANIFEST_SECURE=true before you publish a port
 # beyond loopback.
 
@@ -19,8 +21,22 @@ x-image: &image
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+# The image only checks that its process is alive. Compose restarts no unhealthy container, so here healthy can mean
+# ready, and `depends_on` with `service_healthy` waits until the registry serves.
+x-ready: &ready
+  test:
+    - CMD
+    - node
+    - -e
+    - "require('node:http').get('http://127.0.0.1:8500/readyz', (r) => process.exit(r.statusCode === 200 ? 0 : 1))"
+  interval: 5s
+  timeout: 20s
+  start_period: 2m
+  retries: 3
+
 x-member: &member
   <<: *image
+  healthcheck: *ready
   # DNS has no tokens. So a secure cluster serves it only if MANIFEST_DNS_ALLOW names the networks that may read.
   entrypoint:
     - sh
@@ -97,8 +113,45 @@ services:
       - "127.0.0.1:${MANIFEST_DNS_PORT_3:-8620}:8600/udp"
       - "127.0.0.1:${MANIFEST_DNS_PORT_3:-8620}:8600/tcp"
 
+  # Writes the CA of a secure cluster for the gateway, which so needs no access to the secret, and ends.
+  ca:
+    <<: *image
+    profiles: [gateway]
+    entrypoint: [sh, -c, "chora-manifest ca --cluster-secret-file /run/manifest/cluster-secret > /var/lib/manifest/ca.pem"]
+    healthcheck: { disable: true }
+    volumes: ["ca:/var/lib/manifest", "secret:/run/manifest:ro"]
+    depends_on:
+      secret:
+        condition: service_completed_successfully
+
+  # Serves REST without TLS, and forwards each request to a member that works.
+  gateway:
+    <<: *image
+    profiles: [gateway]
+    entrypoint:
+      - sh
+      - -c
+      - |
+        if [ "$$MANIFEST_SECURE" != false ]; then export MANIFEST_CA_FILE=/var/lib/manifest/ca.pem; fi
+        exec chora-manifest gateway --host 0.0.0.0
+    environment:
+      MANIFEST_SECURE: ${MANIFEST_SECURE:-false}
+      MANIFEST_ENDPOINTS: node-1:8502,node-2:8502,node-3:8502
+    healthcheck: *ready
+    restart: unless-stopped
+    stop_grace_period: 15s
+    volumes: ["ca:/var/lib/manifest:ro"]
+    ports: ["127.0.0.1:${MANIFEST_GATEWAY_PORT:-8700}:8500"]
+    # The gateway must also start while one member is down, so it does not wait until all are healthy.
+    depends_on:
+      ca: { condition: service_completed_successfully }
+      node-1: { condition: service_started }
+      node-2: { condition: service_started }
+      node-3: { condition: service_started }
+
 volumes:
   secret:
+  ca:
   node-1:
   node-2:
   node-3:
