@@ -36,23 +36,12 @@ const instanceThatIsUp = (name: string) =>
   });
 
 async function run(code: string): Promise<string> {
-  const script = code
-    .replaceAll('localhost:8500', new URL(cluster.url(0)).host)
-    .replaceAll('npx chora-manifest', `node '${fastProgram()}'`);
+  const script = code.replaceAll('npx chora-manifest', `node '${fastProgram()}'`);
   const env = { ...process.env, MANIFEST_URL: cluster.url(0) };
   return (await promisify(execFile)('bash', ['-ec', `exec 2>&1\n${script}`], { env })).stdout.trim();
 }
 
-test('the REST requests get the responses that the page shows', async () => {
-  const requests = steps.filter(([, code]) => code?.startsWith('curl'));
-  expect(requests).toHaveLength(4);
-  const withoutCounters = (text: string) => text.trim().replaceAll(/\d{15}|\d{4}-[\d:.T-]+Z/g, 'N');
-  for (const [, code = '', shown = ''] of requests) {
-    expect(withoutCounters(await run(code))).toBe(withoutCounters(shown));
-  }
-});
-
-// Both examples must be compiled first, so the gate checks only the requests above.
+// Both examples must be compiled first, so only the long checks run them.
 for (const tool of ['java', 'go']) {
   test.runIf(isLongRun && toolPath(tool) !== '')(
     `the example registers, returns and deregisters (needs ${tool})`,

@@ -1,11 +1,11 @@
 import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster, defaultLeases, fastProgram, portBlock } from '../../harness/cluster.ts';
+import { toolPath } from '../../harness/tools.ts';
 
 /** Runs the code of README.md and the first examples of the manual as printed, except for ports and for the length of commands that never end. */
 
@@ -13,14 +13,12 @@ const project = fileURLToPath(new URL('../../..', import.meta.url));
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
 const blocksOf = (text: string) =>
   [...text.matchAll(/```(?:sh|python|js|ts)\n(.*?)```/gs)].map(([, code = '']) => code);
-const text = ['README.md', 'docs/install.md', 'docs/rest.md', 'docs/cli.md', 'docs/grpc.md'].map(read).join('\n');
+const text = ['README.md', 'docs/install.md', 'docs/rest.md', 'docs/cli.md'].map(read).join('\n');
 const blocks = blocksOf(text);
 
 let cluster: Cluster;
 let folder: string;
 let servicePort: number;
-let serviceEnded: Promise<unknown>;
-const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
   // The README's ports begin with 85; those of the test differ in these digits only.
@@ -32,7 +30,6 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  for (const cleanup of cleanups) cleanup();
   rmSync(folder, { recursive: true, force: true });
   await cluster?.stop();
 });
@@ -79,80 +76,57 @@ function blockWith(part: string): string {
 }
 
 /** The README shows these outputs, apart from ids, times and the width of columns. */
-const [shownTable = '', shownCause = ''] = [...read('README.md').matchAll(/```text\n(.*?)```/gs)].map(
+const [shownLookup = '', shownCause = ''] = [...read('README.md').matchAll(/```text\n(.*?)```/gs)].map(
   ([, shown = '']) => shown,
 );
 const comparable = (output: string) =>
-  output.replaceAll(/billing-\w+|(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'X').replaceAll(/ +/g, ' ');
+  output.replaceAll(/mailer-\w+|(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'X').replaceAll(/ +/g, ' ');
 
-/** Two commands print at the same time, in any order, and `wait` says that it waits only if it has started first. */
-const unordered = (output: string) =>
-  comparable(output)
-    .split('\n')
-    .filter((line) => line !== 'waiting for billing (at most 60s)')
-    .sort();
+const register = () => blockWith('{"name": "billing", "id": "billing-1"');
+const lookUp = () => run(blockWith('fields=interfaces,status'));
 
-/** Registers the README's program, and waits for it. The result returns what both commands have printed so far. */
-async function startProgram() {
-  const [register = '', find = ''] = blockWith('process.exit, 60000').split(' &\n');
-  // The program crashes only when a test creates a file.
-  const program = register.replace(
-    'setTimeout(process.exit, 60000, 7)',
-    `setInterval(() => fs.existsSync('${folder}/crash') && process.exit(7), 200)`,
-  );
-  const service = spawn('bash', ['-c', `exec ${program} 2>&1`], {
-    cwd: project,
-    env: { ...process.env, MANIFEST_URL: cluster.urls.join() },
-    detached: true,
-  });
-  // The whole group, because npx does not forward signals.
-  cleanups.push(() => service.pid && service.exitCode === null && process.kill(-service.pid));
-  serviceEnded = once(service, 'exit');
-  let printed = '';
-  service.stdout.setEncoding('utf8').on('data', (text: string) => {
-    printed += text;
-  });
-  const found = await run(`exec 2>&1; ${find}`);
-  return () => printed + found;
-}
-
-test('a program is registered while it runs, and other members return it', async () => {
-  const output = await startProgram();
-  await expect.poll(() => unordered(output())).toEqual(unordered(local(shownTable)));
-  const statuses = cluster.urls.map(async (url) => (await fetch(`${url}/v1/services/billing`)).status);
-  expect(await Promise.all(statuses)).toEqual([200, 200, 200]);
+test('curl registers, sends a heartbeat, looks up and deregisters', async () => {
+  expect(JSON.parse(await run(register()))).toMatchObject({ status: 'up', heartbeat_interval: 10 });
+  expect(await run(blockWith('billing-1/heartbeat'))).toMatch(/^HTTP\S+ 204/);
+  expect(await lookUp()).toBe(local(shownLookup).trim());
+  expect(await run(blockWith('-X DELETE'))).toMatch(/^HTTP\S+ 204/);
+  expect(await lookUp()).toBe('[]');
 });
 
-test('a program calls it by its name', async () => {
-  await expect.poll(async () => (await fetch(`http://localhost:${servicePort}`)).ok).toBe(true);
-  expect(await run(blockWith('fetchByName(client)('))).toBe('invoice 7\n');
+test.runIf(toolPath('grpcurl'))('grpcurl makes the same four calls (needs grpcurl)', async () => {
+  const command = blockWith('grpcurl').replace('grpcurl', toolPath('grpcurl'));
+  const send = async (method: string, json: string) =>
+    JSON.parse(await run(command.replace('GetService', method).replace(/\{.*\}/, json)));
+  const key = '{"name": "billing", "id": "billing-1"}';
+  await send('Register', /\{.*\}/.exec(register())?.[0] ?? '');
+  expect(await send('Heartbeat', key)).toMatchObject({ leaseRenewed: true });
+  expect(JSON.parse(await run(command))).toMatchObject({ instances: [{ id: 'billing-1' }] });
+  await send('Deregister', key);
+  expect(await lookUp()).toBe('[]');
+});
+
+test('the Python lines make the same four calls', async () => {
+  writeFileSync(join(folder, 'shop.py'), blockWith('client.heartbeat("shop"'));
+  expect(await run(`python3 ${join(folder, 'shop.py')}`)).toBe('http://localhost:9100\n');
+  expect((await cluster.get(0, '/v1/services/shop')).status).toBe(404);
 });
 
 test('`why` names the crash of the program', async () => {
-  writeFileSync(join(folder, 'crash'), '');
-  await serviceEnded;
-  expect(
-    comparable(
-      await run(`exec 2>&1; export MANIFEST_URL=${cluster.urls.join()}; ${blockWith('wait; npx chora-manifest why')}`),
-    ),
-  ).toBe(comparable(shownCause));
+  await expect(run(blockWith('register mailer'))).rejects.toMatchObject({ code: 7 });
+  expect(comparable(await run(blockWith('why mailer')))).toBe(comparable(shownCause));
 });
 
 // These tests come last, because `why` would also report the instances that they leave to expire.
-describe('while the program runs again', () => {
-  beforeAll(async () => {
-    rmSync(join(folder, 'crash'), { force: true });
-    await startProgram();
-  });
+describe('while billing is registered', () => {
+  beforeAll(() => run(register().replace('"version"', '"permanent": true, $&')));
 
-  test('the programs in Python and TypeScript find it', async () => {
-    for (const [part, file, program] of [
-      ['from chora_manifest_client', 'reports.py', 'python3'],
-      ["from 'chora-manifest'", 'invoices.mjs', 'node'],
-    ] as const) {
-      writeFileSync(join(folder, file), blockWith(part));
-      expect(await run(`${program} ${join(folder, file)}`)).toBe(`http://localhost:${servicePort}\n`);
-    }
+  const runPython = async (variables = '') => {
+    writeFileSync(join(folder, 'reports.py'), blockWith('client.registered("reports"'));
+    return run(`${variables} python3 ${join(folder, 'reports.py')}`);
+  };
+
+  test('the program in Python finds it', async () => {
+    expect(await runPython()).toBe(`http://localhost:${servicePort}\n`);
   });
 
   test('every curl command of the page on REST prints what the page shows', async () => {
@@ -171,20 +145,16 @@ describe('while the program runs again', () => {
   });
 
   test('with the variables that name all members, the programs start while the first member is down', async () => {
-    const advice = text
-      .split('\n')
-      .filter((line) => line.includes('#list-all-members'))
-      .join();
-    const variables = Object.entries({
-      MANIFEST_URL: cluster.members.map(({ rest }) => `http://localhost:${rest}`),
-      MANIFEST_ENDPOINTS: cluster.members.map(({ grpc }) => `localhost:${grpc}`),
-    })
-      .filter(([name]) => advice.includes(name))
-      .map(([name, addresses]) => `${name}=${addresses}`);
     await cluster.kill(0);
     await cluster.leader();
-    for (const command of [`python3 ${join(folder, 'reports.py')}`, `node ${join(folder, 'invoices.mjs')}`]) {
-      expect(await run(`${variables.join(' ')} ${command}`)).toBe(`http://localhost:${servicePort}\n`);
-    }
+    const variables = `MANIFEST_URL=${cluster.urls.join()} MANIFEST_ENDPOINTS=${cluster.grpcAddresses.join()}`;
+    expect(await runPython(variables)).toBe(`http://localhost:${servicePort}\n`);
+    const overGrpc = `import { ManifestClient } from "chora-manifest";
+      const client = new ManifestClient();
+      console.log((await client.waitFor(["billing"])).billing.interfaces.REST);
+      client.close();`;
+    expect(await run(`${variables} node --input-type=module -e '${overGrpc}'`)).toBe(
+      `http://localhost:${servicePort}\n`,
+    );
   });
 });

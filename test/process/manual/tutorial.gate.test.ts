@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -107,22 +107,37 @@ function openShell(): (commands: string) => Promise<string> {
   };
 }
 
-/** Leaves the data of the README's session in `data`. readme.test.ts compares the output of that session. */
+/** Does what the key `k` does, which only a terminal has. The leader can have changed since the start. */
+async function killLeader(run: (commands: string) => Promise<string>, firstTerminal: { text: string }): Promise<void> {
+  const leader = /, leader (\S+),/.exec(await run('npx chora-manifest status\n'))?.[1];
+  const processId = new RegExp(`^${leader} .* (\\d+) +\\S+\\.log$`, 'm').exec(firstTerminal.text)?.[1];
+  process.kill(Number(processId), 'SIGKILL');
+}
+
+/** Makes the README's two experiments, and leaves their data in `data`. readme.test.ts runs the other commands. */
 async function followReadme(data: string): Promise<void> {
   const blocks = [...local(read('README.md')).matchAll(/^```sh\n(.*?)^```$/gms)].map(([, code = '']) => code);
-  const [start = '', register = '', , why = ''] = blocks;
-  const registry = startRegistry(start, data);
-  await waitFor(() => registry.screen.text.includes('cluster ready') || undefined, {
-    what: 'the cluster of the README',
-  });
+  const [start = '', register = '', heartbeat = '', lookUp = ''] = blocks;
+  const untilShown = ({ screen }: ReturnType<typeof startRegistry>, what: string) =>
+    waitFor(() => screen.text.includes(what) || undefined, { what });
   const run = openShell();
-  const crash = join(data, '../crash');
-  const crashOnRequest = `setInterval(() => fs.existsSync('${crash}') && process.exit(7), 100)`;
+
+  const first = startRegistry(start, data);
+  await untilShown(first, 'cluster ready');
   await run(`export MANIFEST_URL=http://localhost:${basePort}\n`);
-  await run(register.replace('setTimeout(process.exit, 60000, 7)', crashOnRequest));
-  writeFileSync(crash, '');
-  expect(await run(why)).toContain('crashed with exit code 7');
-  await registry.stop();
+  await run(register);
+  await killLeader(run, first.screen);
+  await untilShown(first, 'restarted (process');
+  await run(heartbeat);
+  await expect.poll(() => run(lookUp)).toContain('"status":"up"');
+  await first.stop();
+
+  const second = startRegistry(start, data);
+  await untilShown(second, 'cluster ready');
+  expect(await run(lookUp)).toContain('"status":"unknown"');
+  await run(heartbeat);
+  expect(await run(lookUp)).toContain('"status":"up"');
+  await second.stop();
 }
 
 test('the commands of the tutorial print what the page shows, even after the session of the README', async () => {
@@ -140,10 +155,8 @@ test('the commands of the tutorial print what the page shows, even after the ses
   const run = openShell();
   for (const [, kind, code = '', shown] of laterSteps) {
     if (kind === 'text') {
-      // Output without a command follows the key `k`, which only a terminal has. The leader can have changed since the start.
-      const leader = /, leader (\S+),/.exec(await run('npx chora-manifest status\n'))?.[1];
-      const processId = new RegExp(`^${leader} .* (\\d+) +\\S+\\.log$`, 'm').exec(firstTerminal.text)?.[1];
-      process.kill(Number(processId), 'SIGKILL');
+      // Output without a command follows the key `k`.
+      await killLeader(run, firstTerminal);
       await waitForLines(code, () => firstTerminal.text);
     } else if (shown === undefined) expect(await run(code)).not.toMatch(/warning|error/);
     else await waitForOutput(shown, () => run(code));
