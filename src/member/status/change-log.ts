@@ -34,6 +34,8 @@ type Position = Pick<Replica, 'isLeader' | 'term' | 'caughtUpAtMs'>;
  * record parsed, so a flood of changes costs little more than their counting.
  */
 export class ChangeLog {
+  /** The term of the entries that the member is applying. */
+  entryTerm = 0;
   readonly #context: MemberContext;
   readonly #position: Position;
   #periodEndsMs = 0;
@@ -46,10 +48,9 @@ export class ChangeLog {
     this.#position = position;
   }
 
-  /** @param term the term of the entry that has caused the changes */
-  applied(changes: readonly Change[], term: number): void {
+  applied(changes: readonly Change[]): void {
     if (changes.length === 0 || !this.#position.isLeader) return;
-    const isReplay = this.#position.caughtUpAtMs === null && term !== this.#position.term;
+    const isReplay = this.#position.caughtUpAtMs === null && this.entryTerm !== this.#position.term;
     if (isReplay || !this.#context.facilities.logger.isLevelEnabled('info')) return;
     for (const change of changes) {
       if (change instanceof StatusRun) this.#takeRun(change);
