@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { PackedRegistration } from '../../../src/state/registry/catalog/packed-registration.ts';
+import { ChangeLog } from '../../../src/member/status/change-log.ts';
+import { PackedEvent } from '../../../src/state/registry/catalog/packed-events.ts';
 import { HandClock } from '../hand-clock.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
@@ -119,15 +120,29 @@ test('10,000 registrations give fewer than 200 lines, which count all of them, a
   expect(lines().at(-1)).toMatchObject({ msg: 'instance deregistered', id: 'b-1' });
 });
 
-test('the summaries of a stop and of a restart count every instance, and parse only the records of single lines', async () => {
+/** Collects the events whose record the log reads. Other parts, such as the invariants of the tests, read all records. */
+function recordsRead(): ReadonlySet<unknown> {
+  const events = new Set<unknown>();
+  const getter = vi.spyOn(PackedEvent.prototype, 'instance', 'get');
+  const { applied } = ChangeLog.prototype;
+  vi.spyOn(ChangeLog.prototype, 'applied').mockImplementation(function (this: ChangeLog, changes) {
+    getter.mockClear();
+    applied.call(this, changes);
+    for (const event of getter.mock.contexts) events.add(event);
+  });
+  return events;
+}
+
+test('the summaries of a stop and of a restart count every instance, and read only the records of single lines', async () => {
+  const read = recordsRead();
   await registerMany(0, 500);
   await run(cluster.stop());
   expect(total('registered')).toBe(500);
 
   await clock.pass(60_000);
-  const parse = vi.spyOn(PackedRegistration.prototype, 'parse');
   await start();
   await clock.pass(2_000);
   expect(total('unknown')).toBe(500);
-  expect(parse.mock.calls.length).toBeLessThan(100);
+  expect(read.size).toBeGreaterThan(0);
+  expect(read.size).toBeLessThan(100);
 });
