@@ -76,7 +76,7 @@ const removalTitles: Readonly<Record<Removal['kind'], string>> = {
 };
 
 /** Lists how the restored cluster differs from the lost one. */
-export function differencesOf({ path, backup, removals, knownUntilMs, skipped }: RestoreSource): string {
+export function differencesOf({ path, backup, damage, removals, knownUntilMs, skipped }: RestoreSource): string {
   const { wallMs } = backup.header;
   const age = formatDuration(Math.max(0, Date.now() - wallMs) / 1_000);
   const removed = Object.entries(removalTitles).flatMap(([kind, title]) => {
@@ -84,6 +84,7 @@ export function differencesOf({ path, backup, removals, knownUntilMs, skipped }:
     return names.length === 0 ? [] : `${title}: ${formatList(names, { most: 10 })}.`;
   });
   const lines = [
+    ...(damage ? [damage] : []),
     `The data is from ${formatTimestamp(wallMs)}, ${age} ago (${path}). Later keys, tokens and drains are lost.`,
     ...skipped.map((each) => `${each} is newer, but cannot be read.`),
     ...removed,

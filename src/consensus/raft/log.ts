@@ -14,6 +14,8 @@ const bytesPerEntry = 256;
 export class RaftLog {
   #start: LogStart;
   #entries: Entry[];
+  /** The running total of payload bytes at `start`, and after each entry. */
+  #totals = [0];
   #commitIndex: number;
   /**
    * The last index that is durable on this member. It is below `start.index` only while a received snapshot is not
@@ -35,6 +37,7 @@ export class RaftLog {
       invariant(entry.index === previous.index + 1, () => `the restored log has a gap before index ${entry.index}`);
       invariant(entry.term >= previous.term, () => `the restored log's term falls at index ${entry.index}`);
       previous = entry;
+      this.#count(entry);
     }
     this.#stableIndex = this.lastIndex;
     this.#commitIndex = commitIndex;
@@ -125,11 +128,31 @@ export class RaftLog {
     return this.#entries.slice(first, end);
   }
 
+  /**
+   * Returns the lowest index after which the entries up to `through` have at most `maxBytes` of payload. The result is 0 if
+   * all of them fit.
+   */
+  startOfLast(maxBytes: number, through: number): number {
+    let [low, high] = [0, Math.min(through, this.lastIndex) - this.#start.index];
+    const least = (this.#totals[high] ?? 0) - maxBytes;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if ((this.#totals[middle] ?? 0) < least) low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? 0 : this.#start.index + low;
+  }
+
+  #count({ data }: Entry): void {
+    this.#totals.push((this.#totals.at(-1) ?? 0) + data.length);
+  }
+
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       invariant(entry.index === this.lastIndex + 1, () => `entry ${entry.index} does not follow ${this.lastIndex}`);
       invariant(entry.term >= this.lastTerm, () => `entry ${entry.index} has an older term than the log's end`);
       this.#entries.push(entry);
+      this.#count(entry);
       this.#unsyncedBytes += entry.data.length + bytesPerEntry;
     }
   }
@@ -153,6 +176,7 @@ export class RaftLog {
       () => `committed entry ${index} would be replaced (commit ${this.#commitIndex})`,
     );
     this.#entries.length = index - this.#start.index - 1;
+    this.#totals.length = this.#entries.length + 1;
     this.#stableIndex = Math.min(this.#stableIndex, index - 1);
     // The running write stores the old entries, so it must not mark their replacements as durable (async append ABA).
     if (this.#writingThrough !== null) this.#writingThrough = Math.min(this.#writingThrough, index - 1);
@@ -215,6 +239,7 @@ export class RaftLog {
     if (this.#writingThrough !== null) this.#writingThrough = this.#stableIndex;
     this.#start = { index: snapshot.index, term: snapshot.term };
     this.#entries = [];
+    this.#totals = [0];
     this.#commitIndex = snapshot.index;
   }
 
@@ -230,6 +255,7 @@ export class RaftLog {
     invariant(throughIndex <= this.#commitIndex, () => `entry ${throughIndex} is not committed and would be compacted`);
     const term = this.knownTermAt(throughIndex);
     this.#entries = this.#entries.slice(throughIndex - this.#start.index);
+    this.#totals = this.#totals.slice(throughIndex - this.#start.index);
     this.#start = { index: throughIndex, term };
   }
 }

@@ -172,6 +172,10 @@ export class Raft implements RaftCore {
     this.#log.compact(Math.min(throughIndex, this.#cursor.appliedIndex, this.#log.stableIndex, ...matched));
   }
 
+  startOfLast(maxBytes: number, through: number): number {
+    return this.#log.startOfLast(maxBytes, through);
+  }
+
   snapshotFinished(peer: NodeId, outcome: 'completed' | 'failed', snapshotIndex: number): void {
     this.#roles.leader?.snapshotFinished(peer, outcome, snapshotIndex);
   }

@@ -466,6 +466,8 @@ export interface RaftCore {
    * `snapshotsWanted`, and must get a snapshot for whose index `termAt` still returns a term.
    */
   evict(throughIndex: number): void;
+  /** See `RaftLog.startOfLast`. */
+  startOfLast(maxBytes: number, through: number): number;
   /** Reports that the transfer of the snapshot at `snapshotIndex` to `peer` has ended. */
   snapshotFinished(peer: NodeId, outcome: 'completed' | 'failed', snapshotIndex: number): void;
   /** Reports that the transport lost messages to `peer`. The leader falls back to probing that peer. */

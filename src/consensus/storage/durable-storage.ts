@@ -396,4 +396,4 @@ export class DurableStorage implements Storage {
 const isOwn = ({ logStartIndex, stored }: SnapshotFile) => logStartIndex < stored.meta.index;
 
 /** The log's checksums are seeded with the directory's incarnation, so files of another data directory fail them. */
-const seedOf = ({ incarnation }: StorageIdentity) => checksum(Buffer.from(incarnation));
+export const seedOf = ({ incarnation }: StorageIdentity): number => checksum(Buffer.from(incarnation));

@@ -53,7 +53,8 @@ export function damage({ message, cause }: Error, place: string): StorageDamaged
       'works without this member while a majority of the members runs. If there is no newer directory, replace this member, which ' +
       'loses no data: run "chora-manifest member replace NODE-ID --cluster-secret-file FILE" on another member, and use the ' +
       'printed command here, with an empty data directory. If half of the members or more lost their data, keep all data ' +
-      'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots": ' +
+      'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots". ' +
+      '"chora-manifest recover" also saves the intact part of a damaged log: ' +
       `see "Recover from a lost majority" in docs/recovery.md. If you have none of these, ${rebuildAdvice}`,
     cause,
   );

@@ -9,6 +9,12 @@ import { StorageDamagedError } from './storage.ts';
 export const acknowledgedPath = `${logFolder}/acknowledged`;
 export const segmentPath = (number: number) => `${logFolder}/${String(number).padStart(8, '0')}.log`;
 
+/** Returns the numbers of the log's files, in ascending order. */
+export async function listSegments(files: Files): Promise<readonly number[]> {
+  const names = (await files.list(logFolder)).filter((name) => /^\d{8}\.log$/.test(name));
+  return names.map((name) => Number.parseInt(name, 10));
+}
+
 const zeros = Buffer.alloc(64 * 1024);
 
 export function isBlank(bytes: Buffer): boolean {
@@ -33,7 +39,7 @@ export function encodeNote(frameNumber: number): Buffer {
 }
 
 /** Returns the frame number in the note, or 0 if the note is missing or damaged. */
-function readNote(note: Buffer | null): number {
+export function readNote(note: Buffer | null): number {
   if (note?.length !== noteBytes || checksum(note.subarray(4)) !== note.readUInt32LE()) return 0;
   return note.readUIntLE(4, 6);
 }
@@ -71,15 +77,14 @@ export async function recoverLog(
   start: LogStart = { index: 0, term: 0 },
   compactedIndex = 0,
 ): Promise<RecoveredLog> {
-  const names = (await files.list(logFolder)).filter((name) => /^\d{8}\.log$/.test(name));
   const log = new LogReader(seed, start, compactedIndex);
-  for (const name of names) {
-    const bytes = (await files.read(`${logFolder}/${name}`)) ?? Buffer.alloc(0);
+  for (const number of await listSegments(files)) {
+    const bytes = (await files.read(segmentPath(number))) ?? Buffer.alloc(0);
     // Segments are preallocated in multiples of `segmentBytes`. A truncated file must not pass for a shorter log.
     if (bytes.length === 0 || bytes.length % segmentBytes !== 0) {
-      throw new StorageDamagedError(`${logFolder}/${name} is cut short: it has ${bytes.length} bytes`);
+      throw new StorageDamagedError(`${segmentPath(number)} is cut short: it has ${bytes.length} bytes`);
     }
-    log.read(Number.parseInt(name, 10), bytes);
+    log.read(number, bytes);
   }
   log.check(readNote(await files.read(acknowledgedPath)));
   return log;

@@ -18,11 +18,13 @@ import {
   snapshotPath,
 } from '../../consensus/storage/snapshot-file.ts';
 import { StorageDamagedError } from '../../consensus/storage/storage.ts';
+import { type LogDamage, openStoredData, type StoredData } from '../../consensus/storage/stored-data.ts';
 import { processScheduler, type Scheduler } from '../../shared/base/runtime/scheduler.ts';
 import { syncDirectory } from '../../shared/base/runtime/sync-directory.ts';
 import { inOneGo } from '../../shared/base/slices.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../shared/replicated/consul/indexes.ts';
 import { latestLevel } from '../../shared/replicated/feature-levels.ts';
+import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../state/registry/founding-numbers.ts';
 import { UnsupportedLevelError } from '../../state/registry/levels.ts';
 import {
@@ -288,8 +290,16 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
   }
 }
 
-/** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
-export async function backUpDirectory(directory: string, guard?: ReadGuard): Promise<AsyncIterable<Uint8Array>> {
+/**
+ * A backup of all that a stopped member has in its data directory.
+ * @param acceptDamage is told what a damaged log has lost, and the backup then has the intact part. Without it, damage is an error
+ * @throws BackupError, or what is wrong with the directory
+ */
+export async function backUpDirectory(
+  directory: string,
+  guard?: ReadGuard,
+  acceptDamage?: (description: string) => void,
+): Promise<AsyncIterable<Uint8Array>> {
   const files = new ReadOnlyFiles(directory, guard);
   if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
     // A directory into which a backup was restored has a snapshot, but no member file yet.
@@ -300,14 +310,17 @@ export async function backUpDirectory(directory: string, guard?: ReadGuard): Pro
         : `There is no data of a cluster in ${directory}: it has no file ${memberPath}.`,
     );
   }
-  const storage = new DurableStorage(files);
+  const noData = () => new BackupError(`There is no data of a cluster in ${directory}.`);
+  let opened: StoredData | null = null;
   try {
-    const opened = await storage.open();
-    const state = await readSnapshot(storage, processScheduler);
-    let membership = opened?.restored.snapshot.membership;
+    opened = await openStoredData(files);
+    if (!opened) throw noData();
+    if (opened.damage && !acceptDamage) throw unusable(opened.damage.finding);
+    const state = await readSnapshot(opened, processScheduler);
+    let { membership } = opened;
     // All entries are applied. The last entries may have been acknowledged, even if this member does not know that they are
     // committed.
-    for (const { index, kind, data } of opened?.restored.entries ?? []) {
+    for (const { index, kind, data } of opened.entries) {
       if (index <= state.appliedIndex) continue;
       if (kind === 'membership') {
         membership = decodeMembership(data);
@@ -315,20 +328,31 @@ export async function backUpDirectory(directory: string, guard?: ReadGuard): Pro
       } else state.apply(index, data);
     }
     // A member that has taken part in no cluster has nothing to begin a new one with.
-    if (!opened || !membership || state.appliedIndex === 0) {
-      throw new BackupError(`There is no data of a cluster in ${directory}.`);
-    }
+    if (state.appliedIndex === 0) throw noData();
+    if (opened.damage) acceptDamage?.(describeLoss(opened.damage, state.appliedIndex, state.position.wallMs));
     const { clusterId, nodeId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
     const origin = { ...forRestoreIn(directory, guard), clusterId, clusterIdentity, savedBy: nodeId };
     return await encodeBackup(state, processScheduler, membership, origin);
   } catch (error) {
-    if (!(error instanceof DamagedDirectoryError)) throw error;
-    throw new BackupError(
-      `${error.finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
-        'see "Restore a backup" in docs/recovery.md.',
-    );
+    throw error instanceof DamagedDirectoryError ? unusable(error.finding) : error;
   } finally {
-    await storage.close();
+    await opened?.close();
   }
+}
+
+function unusable(finding: string): BackupError {
+  return new BackupError(
+    `${finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
+      'see "Restore a backup" in docs/recovery.md.',
+  );
+}
+
+/** @param index the last intact entry, which has the time `wallMs` */
+function describeLoss({ finding, reachedIndex }: LogDamage, index: number, wallMs: number): string {
+  const known = reachedIndex > index ? ` The log had reached entry ${reachedIndex} or a later one.` : '';
+  return (
+    `${finding} The intact part ends with entry ${index} at ${formatTimestamp(wallMs)}, and any later writes are lost.${known} ` +
+    'A backup or the directory of another member may have them.'
+  );
 }

@@ -30,6 +30,8 @@ export interface RestoreSource {
   /** The verified bytes to restore, without the removals. They are in memory, so the source may be moved meanwhile. */
   readonly file: BackupFile;
   readonly removals: readonly Removal[];
+  /** Says what is damaged and what is lost, if the data comes from a damaged log. */
+  readonly damage?: string | undefined;
   /** The time of the newest data whose removals are known. */
   readonly knownUntilMs: number;
   /** The newer files that could not be read. */
@@ -84,15 +86,18 @@ export async function readRestoreSource(
     const parts = encodeSnapshotFile({ ...backup.meta, index: state.appliedIndex }, chunks, origin);
     file = inMemory(chosen.path, Buffer.concat([...parts]));
   }
-  return { path: chosen.path, backup, file, removals, knownUntilMs, skipped: [...skipped] };
+  return { path: chosen.path, backup, file, damage: chosen.damage, removals, knownUntilMs, skipped: [...skipped] };
 }
 
-type Chosen = Pick<RestoreSource, 'path' | 'backup' | 'file'>;
+type Chosen = Pick<RestoreSource, 'path' | 'backup' | 'file' | 'damage'>;
 
 async function choose(path: string, skipped: Set<string>, guard?: ReadGuard): Promise<Chosen> {
   const verified = async (file: BackupFile) => ({ path: file.path, file, backup: await verifyForRestore(file) });
   if (!isDirectory(path)) return verified(await readWhole(path, guard));
-  if (isDataDirectory(path)) return verified(await readDirectory(path, guard));
+  if (isDataDirectory(path)) {
+    const file = await readDirectory(path, guard);
+    return { ...(await verified(file)), damage: file.damage };
+  }
   const [newest, ...earlier] = byCluster(await candidatesIn(path, guard));
   if (!newest) {
     throw new BackupError(
@@ -177,7 +182,14 @@ function readWhole(path: string, guard?: ReadGuard): Promise<BackupFile> {
   return withFile(path, async (file) => inMemory(path, await file.readAll()), guard);
 }
 
-/** Returns a backup of all that a stopped member has in its data directory. */
-export async function readDirectory(path: string, guard?: ReadGuard): Promise<BackupFile> {
-  return inMemory(path, await buffer(await backUpDirectory(path, guard)));
+/** Returns a backup of all that is intact in the data directory of a stopped member. */
+export async function readDirectory(
+  path: string,
+  guard?: ReadGuard,
+): Promise<BackupFile & Pick<RestoreSource, 'damage'>> {
+  let damage: string | undefined;
+  const parts = await backUpDirectory(path, guard, (description) => {
+    damage = description;
+  });
+  return { ...inMemory(path, await buffer(parts)), damage };
 }

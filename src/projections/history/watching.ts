@@ -1,5 +1,5 @@
 import { memoize } from '../../shared/base/memoize.ts';
-import { RecentWeakMap } from '../../shared/base/recent-weak-map.ts';
+import { RecentWeakMap, weightOfBytes } from '../../shared/base/recent-weak-map.ts';
 import type { ChangeEvent, WatchedRecord } from '../../shared/model/results.ts';
 import { isInMaintenance, shownPresumption } from '../../shared/replicated/conditions.ts';
 import { datacenterOf, readsRegion } from '../../shared/replicated/datacenters.ts';
@@ -10,6 +10,7 @@ import type { InstanceFilter } from '../../shared/replicated/queries/catalog-que
 import { matches, matchesRegistration } from '../../shared/replicated/queries/filters.ts';
 import { showsShared, type VisibleFilter } from '../../shared/replicated/queries/visible-filter.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../../shared/replicated/stored/fields.ts';
+import { memoryOf } from '../../shared/replicated/stored/logged-registration.ts';
 import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import { eventHeaderOf } from '../../state/registry/catalog/packed-events.ts';
 import { instanceOf, PackedRegistration } from '../../state/registry/catalog/packed-registration.ts';
@@ -104,7 +105,10 @@ function visitLists({ tags, dependencies }: MetadataHeader, visit: (kind: TopicK
 }
 
 /** The instances of a service usually share one metadata object, and then they also share their topics. */
-const knownTopics = new RecentWeakMap<object, { readonly name: string; readonly topics: ReadonlySet<Topic> }>(4_096);
+const knownTopics = new RecentWeakMap<object, { readonly name: string; readonly topics: ReadonlySet<Topic> }>(
+  4_096,
+  (_, { topics }) => weightOfBytes(64 * topics.size),
+);
 
 /**
  * Converts an event for a watcher with `filter`. Watchers share the object, so that it is encoded only once.
@@ -124,7 +128,9 @@ const leftOf = memoize(new WeakMap<ChangeEvent, ChangeEvent>(), (change: ChangeE
  * the history keeps the event: for 50,000 events, they would take more memory than the state.
  */
 const changeOf = memoize(
-  new RecentWeakMap<RegistryEvent, ChangeEvent>(1_024),
+  new RecentWeakMap<RegistryEvent, ChangeEvent>(1_024, ({ instance }) =>
+    weightOfBytes(memoryOf(instance.registration)),
+  ),
   (event: RegistryEvent): ChangeEvent => ({
     type: event.type,
     revision: event.revision,

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../shared/base/loopback.ts';
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
-import { heapLimitBytes } from '../../shared/base/runtime/process-heap.ts';
+import { heapLimitBytes, memoryLimitBytes } from '../../shared/base/runtime/process-heap.ts';
 import { addressProblems } from '../../shared/model/validation/address-problems.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -30,7 +30,11 @@ const shortestSafeToken = 16;
 const minHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */
-export function warningsOf(options: MemberOptions, heapBytes = heapLimitBytes): string[] {
+export function warningsOf(
+  options: MemberOptions,
+  heapBytes = heapLimitBytes,
+  memoryBytes = memoryLimitBytes,
+): string[] {
   const { host, storage } = options;
   const rules = JSON.parse(options.jwtIssuers || '[]');
   const warnings = [...(options.inputWarnings ?? []), ...idleFieldsOf(rules), ...missingKeysOf(rules)];
@@ -56,9 +60,26 @@ export function warningsOf(options: MemberOptions, heapBytes = heapLimitBytes): 
       `the heap is smaller than ${minHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${minHeapMiB} or more`,
     );
   }
+  warnings.push(...checkMemory(heapBytes, memoryBytes));
   if (storage === 'memory')
     warnings.push('storage: this member loses all data when it stops; use memory only for tests');
   return warnings;
+}
+
+/** The smallest heap, the log and Node.js itself need this much memory together. */
+const minMemoryMiB = 512;
+
+/** The system kills a process that exceeds its memory, and leaves no message in the process's log. */
+function checkMemory(heapBytes: number, memoryBytes: number): string[] {
+  const [heapMiB, memoryMiB] = [Math.round(heapBytes / 2 ** 20), Math.round(memoryBytes / 2 ** 20)];
+  const start = `this member may use only ${memoryMiB} MiB of memory`;
+  // A machine reports a little less than its nominal memory.
+  if (memoryMiB < 0.9 * minMemoryMiB)
+    return [`${start}, so the system can kill it under load; give it ${minMemoryMiB} MiB or more`];
+  if (heapMiB <= 0.9 * memoryMiB) return [];
+  return [
+    `${start}, but its heap may grow to ${heapMiB} MiB, so the system can kill it under load; give it more memory, or set NODE_OPTIONS=--max-old-space-size=${Math.floor(0.75 * memoryMiB)}`,
+  ];
 }
 
 function checkPeers({ peers, joins, nodeId, peerHost, peerPort }: MemberOptions): string[] {

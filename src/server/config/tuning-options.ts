@@ -67,7 +67,7 @@ export const tuningOptions = [
     fallback: '5000',
     placeholder: 'COUNT',
     description:
-      'number of applied log entries to keep in memory and after a snapshot, so that a slow member can catch up without the whole snapshot',
+      'number of applied log entries to keep in memory and after a snapshot, so that a slow member can catch up without the whole snapshot. They take at most half of snapshot-every-bytes, or 4 MiB if that is more',
   },
   {
     name: 'history-days',

@@ -1,15 +1,18 @@
 /**
- * A cache for the keys that were set last: at least half of `maxSize`, and never more than `maxSize`. Like a `WeakMap`, it keeps no
+ * A cache for the keys that were set last: about half of `maxWeight` at least, and all of it at most. Like a `WeakMap`, it keeps no
  * key alive. Unlike a `WeakMap`, it also forgets old keys that something else keeps alive.
  */
 export class RecentWeakMap<K extends object, V> {
   readonly #half: number;
+  readonly #weightOf: (key: K, value: V) => number;
   #newer = new WeakMap<K, V>();
-  #newerSize = 0;
+  #newerWeight = 0;
   #older = new WeakMap<K, V>();
 
-  constructor(maxSize: number) {
-    this.#half = Math.ceil(maxSize / 2);
+  /** @param weightOf returns the weight of an entry, which is 1 by default */
+  constructor(maxWeight: number, weightOf: (key: K, value: V) => number = () => 1) {
+    this.#half = Math.ceil(maxWeight / 2);
+    this.#weightOf = weightOf;
   }
 
   get(key: K): V | undefined {
@@ -17,10 +20,16 @@ export class RecentWeakMap<K extends object, V> {
   }
 
   set(key: K, value: V): void {
-    if (this.#newerSize === this.#half) {
-      [this.#older, this.#newer, this.#newerSize] = [this.#newer, new WeakMap(), 0];
+    const weight = this.#weightOf(key, value);
+    if (this.#newerWeight + weight > this.#half) {
+      [this.#older, this.#newer, this.#newerWeight] = [this.#newer, new WeakMap(), 0];
     }
-    this.#newerSize++;
+    this.#newerWeight += weight;
     this.#newer.set(key, value);
   }
+}
+
+/** Returns the weight of an entry in a cache that counts usual entries as 1, and must not fill up with large ones. */
+export function weightOfBytes(bytes: number): number {
+  return 1 + Math.floor(bytes / 4_096);
 }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { payloadBytes, RaftLog } from '../../../src/consensus/raft/log.ts';
 import { entriesOf, entry, membership } from './harness/fixtures.ts';
+import { seededRandom } from './harness/random.ts';
 
 /** A log whose entries have these terms, from index 1 on. */
 const logOf = (terms: readonly number[], commitIndex = 0) =>
@@ -221,4 +222,20 @@ describe('compacting', () => {
   test('never forgets what is not committed', () => {
     expect(() => logOf([1, 1], 1).compact(2)).toThrow('entry 2 is not committed');
   });
+});
+
+test('the start of the last bytes is right after any appends, truncations and compactions', () => {
+  const random = seededRandom(1);
+  const log = logOf([]);
+  for (let term = 1; term <= 300; term++) {
+    const index = log.lastIndex + 1 - random(Math.min(2, log.lastIndex - log.commitIndex) + 1);
+    log.merge([0, 1, 2].map((at) => ({ ...entry(index + at, term), data: new Uint8Array(random(100)) })));
+    log.commitTo(log.lastIndex - 2);
+    if (random(8) === 0) log.compact(log.commitIndex - random(5));
+    if (random(50) === 0) log.restartAt(snapshot(log.lastIndex + 5, term));
+    const [maxBytes, through] = [random(500), log.commitIndex];
+    let after = through;
+    while (after > log.start.index && payloadBytes(log.between(after - 1, through)) <= maxBytes) after--;
+    expect(log.startOfLast(maxBytes, through)).toBe(after === log.start.index ? 0 : after);
+  }
 });

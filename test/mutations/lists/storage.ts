@@ -186,7 +186,7 @@ export const storageMutations: readonly Mutation[] = [
     problem: 32,
     title: 'The log of another data directory is accepted',
     file: 'src/consensus/storage/durable-storage.ts',
-    search: 'const seedOf = ({ incarnation }: StorageIdentity) => checksum(Buffer.from(incarnation));',
+    search: 'const seedOf = ({ incarnation }: StorageIdentity): number => checksum(Buffer.from(incarnation));',
     replacement: 'const seedOf = (_: StorageIdentity) => 1;',
     caughtBy: [{ test: 'test/consensus/storage/durable-storage.gate.test.ts' }],
   },

@@ -47,6 +47,17 @@ describe('what is allowed and deserves a warning', () => {
     expect([176, 256].map(isWarned)).toEqual([true, false]);
   });
 
+  it.each([
+    [304, 256, 'give it 512 MiB or more'],
+    [1_584, 1_024, '--max-old-space-size=768'],
+    [304, 512, undefined],
+    // A machine with 1 GiB reports about 960 MiB.
+    [816, 960, undefined],
+  ])('is a heap of %i MiB in %i MiB of memory, if the system could kill the member', (heapMiB, memoryMiB, fix) => {
+    const warnings = warningsOf(read({}), heapMiB * 2 ** 20, memoryMiB * 2 ** 20);
+    expect(warnings.filter((each) => each.includes('can kill it'))).toEqual(fix ? [expect.stringContaining(fix)] : []);
+  });
+
   it.each<[string, Record<string, string>, string]>([
     ['a quota above the heap limit', { 'max-state-bytes': '100000000000' }, 'raise --max-old-space-size'],
     [

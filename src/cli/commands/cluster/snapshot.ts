@@ -127,7 +127,7 @@ export function addRecoverCommand(program: CommandWithHelp, io: CommandIo): void
     .command('recover')
     .description(
       'If half of the members or more are lost for good, this command begins a new cluster with the data of one stopped member. ' +
-        'It does not change the old data directory. Stop all members first.',
+        'Of a damaged log, it takes the intact part. It does not change the old data directory. Stop all members first.',
     )
     .requiredOption('--from <DIR>', 'the data directory of the remaining member, or a backup')
     .option('--data-dir <DIR>', 'the empty data directory of a member of the new cluster')
@@ -203,14 +203,18 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
     case 'save':
       return { backup: await save(file, flags, io) };
     case 'inspect':
-      refusePipe(file);
-      return {
-        backup: await (isDirectory(file) ? verifyForRestore(await readDirectory(file, ownerGuard)) : readBackup(file)),
-      };
+      return inspect(file);
     case 'restore':
       process.umask(privateUmask);
       return restore(file, flags);
   }
+}
+
+async function inspect(path: string): Promise<Outcome> {
+  refusePipe(path);
+  if (!isDirectory(path)) return { backup: await readBackup(path) };
+  const file = await readDirectory(path, ownerGuard);
+  return { backup: await verifyForRestore(file), ...(file.damage && { nextSteps: `warning: ${file.damage}\n` }) };
 }
 
 async function save(file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {

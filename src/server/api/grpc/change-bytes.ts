@@ -1,6 +1,6 @@
 import protobuf from 'protobufjs';
 import { memoize } from '../../../shared/base/memoize.ts';
-import { RecentWeakMap } from '../../../shared/base/recent-weak-map.ts';
+import { RecentWeakMap, weightOfBytes } from '../../../shared/base/recent-weak-map.ts';
 import { messageOf } from '../../../shared/grpc-messages/protocol.ts';
 import type { ChangeMessage, WatchResponse } from '../../../shared/grpc-messages/watch-messages.ts';
 import { Slabs } from '../cached-bytes.ts';
@@ -19,8 +19,9 @@ const metadataTag = (5 << 3) | 2;
 const slabs = new Slabs();
 
 /** The metadata is most of the work, and the instances of a service usually share it. */
-const metadataBytes = memoize(new RecentWeakMap<object, Buffer>(4_096), (metadata: object) =>
-  slabs.copy(structs.serialize(metadata)),
+const metadataBytes = memoize(
+  new RecentWeakMap<object, Buffer>(4_096, (_, { length }) => weightOfBytes(length)),
+  (metadata: object) => slabs.copy(structs.serialize(metadata)),
 );
 
 /** Encodes a `WatchResponse`. A change is written in one pass, with the cached encoding of its metadata. */

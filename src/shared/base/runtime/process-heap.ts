@@ -11,12 +11,11 @@ const usualSemiSpaceBytes = 16 * mebibyte;
 
 const reportedBytes = getHeapStatistics().heap_size_limit;
 
+/** The memory of this process's container or service, or else that of the machine. */
+export const memoryLimitBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+
 /** The size limit of V8's old generation, which holds all long-lived objects. */
-const longLivedBytes = oldSpaceBytes(
-  reportedBytes,
-  Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-  nodeOptions,
-);
+const longLivedBytes = oldSpaceBytes(reportedBytes, memoryLimitBytes, nodeOptions);
 
 /** The heap that this process may use: the old generation, plus a young generation of the usual size. */
 export const heapLimitBytes = Math.min(reportedBytes, longLivedBytes + 3 * usualSemiSpaceBytes);
