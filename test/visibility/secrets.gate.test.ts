@@ -1,4 +1,4 @@
-/** Plants a secret in each address and each field of a check, and sends every request of every API. */
+/** Plants a secret in each address, in the metadata and in each field of a check, and sends every request of every API. */
 
 import { expect, test } from 'vitest';
 import { waitFor } from '../harness/wait-for.ts';
@@ -18,9 +18,11 @@ const interfaces = {
   SQL: `postgres://app:${secret}@10.1.0.1:5432/shop`,
   CLI: `shop --password=${secret}`,
 };
-const metadata = { description: 'Handles invoices' };
+const Meta = { dsn: interfaces.SQL };
+const metadata = { ...Meta, description: `Handles invoices at ${interfaces.MCP}`, pools: [{ url: interfaces.gRPC }] };
 const checks = [
   { type: 'http', target: withQuery, method: 'POST', headers: { 'X-Key': secret }, body: secret },
+  { id: 'ping', type: 'http', target: `http://10.1.0.1:80/ping/${secret}X7kQ2mZ9` },
   { type: 'mcp', headers: { Authorization: `Bearer ${secret}` } },
 ];
 const native = { name: 'web', id: 'web-1', version: '1.0.0', interfaces, metadata, checks, permanent: true };
@@ -34,6 +36,7 @@ const Check = { CheckID: 'up', Name: withQuery, Notes: output };
 const ofConsul = {
   Address: `app:${secret}@10.1.0.2`,
   Port: 80,
+  Meta,
   TaggedAddresses: { wan: { Address: interfaces.SQL, Port: 1 } },
 };
 const put = (path: string, body?: unknown): HttpRequest => ({ method: 'PUT', path: `/v1/${path}`, body });
@@ -45,7 +48,7 @@ const writes: readonly HttpRequest[] = [
   {
     method: 'POST',
     path: `/v1/sources/${region}/changes`,
-    body: { in_sync: true, put: [{ name: 'web', id: `${region}-1`, version: '1.0.0', interfaces }] },
+    body: { in_sync: true, put: [{ name: 'web', id: `${region}-1`, version: '1.0.0', interfaces, metadata }] },
   },
   put('agent/service/register?agent=10.1.0.2', {
     Name: 'shop',
@@ -54,7 +57,7 @@ const writes: readonly HttpRequest[] = [
     Check: { ...Check, ...Definition },
   }),
   put('catalog/register', {
-    ...{ Node: 'rds', Address: '10.1.0.3', Service: { ID: 'db-1', Service: 'db', Port: 80 } },
+    ...{ Node: 'rds', Address: '10.1.0.3', NodeMeta: Meta, Service: { ID: 'db-1', Service: 'db', Port: 80, Meta } },
     Checks: [
       { ...Check, Definition },
       { ...Check, CheckID: 'own', ServiceID: 'db-1', Definition },

@@ -5,6 +5,7 @@ import { positionOfMcp } from '../../shared/model/checks/mcp-tools.ts';
 import { owningNodeKey } from '../../shared/replicated/access/node-limits.ts';
 import { type Check, type CheckRecord, isProbed } from '../../shared/replicated/checks/checks.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import { hasUrlSecrets, shownMetadata, withStoredUrls } from '../../shared/replicated/metadata-secrets.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { hasSecret, shownInterfaces, shownTarget } from '../../shared/replicated/secrets.ts';
 import { optionalClientFields } from '../../shared/replicated/stored/fields.ts';
@@ -23,7 +24,7 @@ export function changedFields(
   record: InstanceRecord,
 ): readonly string[] {
   // A secret in a record that was read is a change, because the user has written it in place of the hidden form.
-  const { interfaces, checks = [] } = isFromRead(body) ? complete : withoutSecrets(complete);
+  const { interfaces, metadata, checks = [] } = isFromRead(body) ? complete : withoutSecrets(complete);
   const listed = record.checks ?? [];
   const probed = positionOfMcp(checks) < 0 ? {} : Object.fromEntries(foundKeys.map((key) => [key, undefined]));
   const added = owningNodeKey in complete.metadata ? probed : { ...probed, [owningNodeKey]: undefined };
@@ -31,7 +32,7 @@ export function changedFields(
     version: complete.version === record.version,
     interfaces: sortedJson(interfaces) === sortedJson(record.interfaces),
     // The registry counts another order of the metadata's keys as a change, so the keys are not sorted here.
-    metadata: JSON.stringify({ ...complete.metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
+    metadata: JSON.stringify({ ...metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
     permanent: record.permanent === complete.permanent,
     ...Object.fromEntries(
@@ -48,7 +49,12 @@ function isFromRead(body: FileEntry['body']): boolean {
 
 function withoutSecrets(complete: FileEntry['complete']): FileEntry['complete'] {
   const checks = complete.checks?.map((check) => ({ ...check, target: shownTarget(check.target) }));
-  return { ...complete, interfaces: shownInterfaces(complete.interfaces), checks };
+  return {
+    ...complete,
+    interfaces: shownInterfaces(complete.interfaces),
+    metadata: shownMetadata(complete.metadata),
+    checks,
+  };
 }
 
 /** One value that a file changes. `from` is absent if the value is new, and `to` is absent if it is removed. */
@@ -80,12 +86,18 @@ export function differencesBetween(field: string, from: unknown, to: unknown): r
 export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined): FileEntry['body'] {
   const keepsFindings =
     record && addedKeys.some((key) => key in record.metadata) && changedFields(entry, record).length === 0;
-  return keepsFindings ? { ...entry.body, metadata: record.metadata } : entry.body;
+  return keepsFindings
+    ? { ...entry.body, metadata: withStoredUrls(record.metadata, entry.complete.metadata) }
+    : entry.body;
 }
 
-/** Returns whether an address has a secret, or a check can have headers or a body. No read returns these parts. */
+/** Returns whether an address or a URL in the metadata has a secret, or a check can have headers or a body. No read returns these parts. */
 export function hasHiddenParts({ complete }: FileEntry): boolean {
-  return Object.values(complete.interfaces).some(hasSecret) || (complete.checks ?? []).some(canHaveHiddenParts);
+  return (
+    Object.values(complete.interfaces).some(hasSecret) ||
+    hasUrlSecrets(complete.metadata) ||
+    (complete.checks ?? []).some(canHaveHiddenParts)
+  );
 }
 
 export function canHaveHiddenParts({ type }: Pick<Check, 'type'>): boolean {

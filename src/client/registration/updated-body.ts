@@ -1,5 +1,6 @@
 import { mergePatch } from '../../shared/base/merge-patch.ts';
 import { derivedTarget, usesInterface } from '../../shared/model/checks/derived-targets.ts';
+import { withStoredUrls } from '../../shared/replicated/metadata-secrets.ts';
 import type { InstanceRecord, InstanceUpdate, RegistrationBody } from '../../shared/replicated/records.ts';
 import { lacksSecret } from '../../shared/replicated/secrets.ts';
 
@@ -7,7 +8,7 @@ import { lacksSecret } from '../../shared/replicated/secrets.ts';
 export function updatedBody<Body extends RegistrationBody>(
   body: Body,
   update: InstanceUpdate,
-  { version, interfaces: shown, metadata }: InstanceRecord,
+  { version, interfaces: shown, metadata: shownMetadata }: InstanceRecord,
 ): Body {
   // The record hides the secrets in addresses, so only this client's own addresses can be registered again.
   const own = new Map(Object.entries(mergePatch(body.interfaces, update.interfaces ?? {}) as Body['interfaces']));
@@ -22,5 +23,6 @@ export function updatedBody<Body extends RegistrationBody>(
     const isOrphaned = usesInterface(check) && derivedTarget(check, interfaces) === undefined;
     return isOrphaned ? { ...check, target: derivedTarget(check, body.interfaces) } : check;
   });
+  const metadata = withStoredUrls(shownMetadata, mergePatch(body.metadata ?? {}, update.metadata ?? {}) as object);
   return { ...body, version, interfaces, metadata, ...(checks && { checks }) };
 }

@@ -69,9 +69,26 @@ export function hideSecrets(text: string): string {
 /** Matches a query parameter with a long value that has digits and letters, as a generated token does. */
 const opaqueParameter = /([?&](?:[^?&#=]*=)?)(?=[^?&#=]*\d)(?=[^?&#=]*[a-z])[^?&#=]{16,}=*(?=[&#]|$)/gi;
 
-/** No caller needs the query of a check, so a value that looks like a token is hidden under any name. */
+const pathOfUrl = /^([a-z][a-z\d+.-]{0,63}:\/\/[^/?#]*)([^?#]{16,})/i;
+const longSegment = /(?<=\/)[\w=+~.:%-]{16,}(?=\/|$)/g;
+
+/** Matches a hexadecimal token or a UUID. */
+const hexadecimal = /^(?=.*\d)(?=.*[a-f])[\da-f-]+$/i;
+
+/** Matches where the kind of character changes. A small letter after a capital is no change, because words begin so. */
+const changeOfKind = /[a-z](?=[A-Z\d])|[A-Z](?=\d)|\d(?=[A-Za-z])/g;
+
+/** In a random text, the kind changes at about every second character. In a name, it changes only between words. */
+function looksGenerated(segment: string): boolean {
+  return hexadecimal.test(segment) || (segment.match(changeOfKind)?.length ?? 0) >= segment.length / 4;
+}
+
+/** No caller needs the path or the query of a check, so whatever looks like a generated token there is hidden. */
 export function shownTarget(target: string): string {
-  return hideSecrets(target).replace(opaqueParameter, `$1${hiddenMark}`);
+  const hide = (segment: string): string => (looksGenerated(segment) ? hiddenMark : segment);
+  return hideSecrets(target)
+    .replace(opaqueParameter, `$1${hiddenMark}`)
+    .replace(pathOfUrl, (_, origin: string, path: string) => origin + path.replace(longSegment, hide));
 }
 
 type Interfaces = Readonly<Record<string, string>>;

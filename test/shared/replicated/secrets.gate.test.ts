@@ -62,6 +62,26 @@ test('a target also hides a value that looks like a token, whatever its name is'
   expect(lacksSecret(shown)).toBe(true);
 });
 
+test.each([
+  '3f9a1c77d2b84e60a5c1e9f04b7d6a28',
+  '5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278',
+  'Xk29fLq0Zp7sW3vBn8RtYe1u',
+  'tok_7eK31HqLzjWDbrjtT4zdp9dc',
+])('a target hides the segment %s of its path', (token) => {
+  expect(shownTarget(`https://web:8443/ping/${token}/up?full=1`)).toBe('https://web:8443/ping/(hidden)/up?full=1');
+  expect(lacksSecret(shownTarget(`https://web/${token}`))).toBe(true);
+});
+
+test.each([
+  'http://web/actuator/health/readinessState',
+  'http://web/payment-service-v2-health/checkHealthStatusV2',
+  'http://web/api/2024-01-15-preview/grpc.health.v1.Health',
+  'http://web/orders/12345678901234567890',
+  'http://3f9a1c77d2b84e60a5c1e9f04b7d6a28.example/up',
+])('the target %s stays as it is', (target) => {
+  expect(shownTarget(target)).toBe(target);
+});
+
 test('a call by name keeps only the harmless parts of an address', () => {
   expect(withoutHiddenParts('http://a:(hidden)@web/v1?token=(hidden)&v=2')).toBe('http://web/v1?v=2');
   expect(withoutHiddenParts('http://web?token=(hidden)')).toBe('http://web');

@@ -4,18 +4,20 @@
  */
 
 import type { Check } from '../../../shared/replicated/checks/checks.ts';
-import { invalidField } from '../../../shared/replicated/errors.ts';
+import type { Compat } from '../../../shared/replicated/consul/compat.ts';
+import { hiddenFormError, keepingStoredUrls, lacksUrlSecrets } from '../../../shared/replicated/metadata-secrets.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
-import { hiddenMark, hideSecrets, lacksSecret, shownTarget } from '../../../shared/replicated/secrets.ts';
+import { hideSecrets, lacksSecret, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { sealed } from '../../../shared/replicated/validation/validation.ts';
 
-export function lacksSecrets({ interfaces, checks }: Registration): boolean {
+export function lacksSecrets({ interfaces, checks, metadata, compat }: Registration): boolean {
+  if (lacksUrlSecrets(metadata) || (compat && lacksUrlSecrets(compat.consul.meta))) return true;
   for (const type in interfaces) if (lacksSecret(interfaces[type] ?? '')) return true;
   return checks?.some(({ target }) => lacksSecret(target)) ?? false;
 }
 
 /**
- * Replaces each hidden form by the address or the target of the listed instance.
+ * Replaces each hidden form by the address, the target or the URL in the metadata of the listed instance.
  * @throws RegistryError `validation_error` if the listed instance has no such address or target
  */
 export function withStoredSecrets(registration: Registration, listed: Registration | undefined): Registration {
@@ -32,12 +34,18 @@ export function withStoredSecrets(registration: Registration, listed: Registrati
     const stored = same.length === 1 ? same[0] : same.find(({ id }) => id === check.id);
     return { ...check, target: stored?.target ?? refuse(`checks.${at}.target`) };
   });
-  return sealed({ ...registration, interfaces: Object.fromEntries(interfaces), ...(checks && { checks }) });
+  const compat = registration.compat && compatWithSecrets(registration.compat, listed);
+  const metadata = keepingStoredUrls(registration.metadata, listed?.metadata, 'metadata');
+  const parts = { interfaces: Object.fromEntries(interfaces), metadata };
+  return sealed({ ...registration, ...parts, ...(checks && { checks }), ...(compat && { compat }) });
 }
 
 function refuse(field: string): never {
-  throw invalidField(
-    field,
-    `${field} has "${hiddenMark}" in place of a password or a token, as reads show it. Write the real value, or remove that part.`,
-  );
+  throw hiddenFormError(field);
+}
+
+/** An update changes only the metadata, so its values are newer than those in the stored `Meta`. */
+function compatWithSecrets({ consul }: Compat, listed: Registration | undefined): Compat {
+  const stored = { ...listed?.compat?.consul.meta, ...listed?.metadata };
+  return { consul: { ...consul, meta: keepingStoredUrls(consul.meta, stored, 'Meta') } };
 }

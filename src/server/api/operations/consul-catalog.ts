@@ -20,6 +20,7 @@ import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { keyOfExternalNode, keyOfNode, nodeDetailsOf, nodeOf } from '../../../shared/replicated/consul/compat.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
+import { keepingStoredUrls } from '../../../shared/replicated/metadata-secrets.ts';
 import { agentService, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { isHosted, refuseHosted } from '../../../shared/replicated/owners.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
@@ -227,7 +228,8 @@ export class ConsulCatalog {
 /** A request replaces the address and all meta, but only adds checks, as in Consul. */
 function nodeAfter({ node, keepsNode, service }: CatalogRegistration, before: ExternalNode | undefined): ExternalNode {
   const kept = keepsNode && before ? before : { ...node, address: node.address || (service?.address ?? '') };
-  return withChecks({ ...kept, checks: before?.checks ?? [] }, node.checks);
+  const meta = keepingStoredUrls(kept.meta, before?.meta, 'NodeMeta');
+  return withChecks({ ...kept, meta, checks: before?.checks ?? [] }, node.checks);
 }
 
 /** Returns the node that reads show if no external node with its name is stored. */

@@ -6,6 +6,7 @@ import { withoutBrackets } from '../../base/text/brackets.ts';
 import { owningNodeOf } from '../../replicated/access/node-limits.ts';
 import { nodeOf } from '../../replicated/consul/compat.ts';
 import type { RegistrationHeader } from '../../replicated/instance-header.ts';
+import { shownMetadata } from '../../replicated/metadata-secrets.ts';
 import type { Registration } from '../../replicated/records.ts';
 import { shownService } from './shown-service.ts';
 
@@ -53,7 +54,8 @@ export const lookupOfAddress = (address: string): IndexLookup => ({ index: byAdd
 /** Consul adds the network segment, which is always empty, to the meta of an agent's node. */
 export function nodeMetaOf({ compat }: Registration): Readonly<Record<string, string>> {
   const { hosted, external } = compat?.consul ?? {};
-  return hosted ? { 'consul-network-segment': '', ...hosted.meta } : (external?.meta ?? {});
+  if (hosted) return { 'consul-network-segment': '', ...shownMetadata(hosted.meta) };
+  return external ? shownMetadata(external.meta) : {};
 }
 
 /** Each entry in the meta of an instance's node is a key, as `key:value`. */

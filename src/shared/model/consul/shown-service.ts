@@ -1,6 +1,7 @@
 import type { ShownService } from '../../replicated/consul/compat.ts';
 import { endpointsOf } from '../../replicated/endpoints.ts';
 import type { Instance } from '../../replicated/machine.ts';
+import { hideUrlSecrets } from '../../replicated/metadata-secrets.ts';
 import { consulServiceOf } from './updated-service.ts';
 
 /**
@@ -15,7 +16,7 @@ export function shownService({ registration }: Pick<Instance, 'registration'>): 
   if (!endpoint) return null;
   const meta: [string, string][] = [];
   for (const key of Object.keys(metadata))
-    if (typeof metadata[key] !== 'object') meta.push([key, String(metadata[key])]);
+    if (typeof metadata[key] !== 'object') meta.push([key, hideUrlSecrets(String(metadata[key]))]);
   meta.push(['version', version], ['secure', String(endpoint.isSecure)]);
   return {
     id,

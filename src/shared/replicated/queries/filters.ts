@@ -12,6 +12,7 @@ import {
   type SharedFields,
 } from '../instance-header.ts';
 import type { Instance } from '../machine.ts';
+import { hasUrlSecrets } from '../metadata-secrets.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import type { InstanceFilter, MetadataValue } from './catalog-queries.ts';
 import { acceptsUnlabelled, carriesTag, isInEnvironment } from './tags.ts';
@@ -188,8 +189,8 @@ export function hasMetadata(metadata: MetadataHeader, asked: Readonly<Record<str
 
 /**
  * Compares a metadata value with the text of a filter. Strings, numbers, booleans and null match their text form, and
- * objects never match.
+ * objects never match. Neither does a URL with a secret, or a reader could test guesses.
  */
 function isSaid(own: unknown, value: string): boolean {
-  return typeof own === 'object' ? own === null && value === 'null' : String(own) === value;
+  return typeof own === 'object' ? own === null && value === 'null' : String(own) === value && !hasUrlSecrets(value);
 }

@@ -7,6 +7,7 @@ import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
 import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { shownOf } from '../../../shared/replicated/maintenance.ts';
+import { shownMetadata } from '../../../shared/replicated/metadata-secrets.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import { hideSecrets, shownInterfaces, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { copySetFields, isPlain, optionalClientFields } from '../../../shared/replicated/stored/fields.ts';
@@ -52,7 +53,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     id: registration.id,
     version: registration.version,
     interfaces: shownInterfaces(registration.interfaces),
-    metadata: registration.metadata,
+    metadata: shownMetadata(registration.metadata),
     ttl: registration.ttl,
     status,
     last_heartbeat: formatTimestamp(lastHeartbeatMs),
