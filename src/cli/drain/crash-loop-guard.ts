@@ -5,6 +5,7 @@
 
 import { flappingFailures } from '../../shared/model/verdict.ts';
 import { shortFailureMs } from '../../shared/replicated/drains/runs.ts';
+import { serverOf } from '../../shared/replicated/drains/servers.ts';
 import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { Ages } from './ages.ts';
@@ -63,7 +64,9 @@ export class CrashLoopGuard {
     const released = others.find((each) => each.isRestarted && isLoop(each));
     if (released) throw new HeldBack(count, describeLoop(released));
 
-    const looping = others.filter((each) => isLoop(each) && this.#calmMsOf(each) < shortFailureMs);
+    // A server keeps serving while it replaces a worker, and the guard counts its workers one by one.
+    const single = others.filter(({ record }) => serverOf(record) === undefined);
+    const looping = single.filter((each) => isLoop(each) && this.#calmMsOf(each) < shortFailureMs);
     const ids = seen.instances.flatMap((each) =>
       looping.some(({ record }) => isSameServer(each, record)) ? each.id : [],
     );
