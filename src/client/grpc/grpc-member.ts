@@ -97,7 +97,7 @@ export function grpcMember(channel: Channel): RemoteMember {
     },
     async history(query = {}, options = {}) {
       checkFilters(query);
-      checkOnlyFilters(query, 'types', 'since', 'until', 'before', 'grouped', 'cluster_events', 'limit');
+      checkOnlyFilters(query, 'types', 'failures', 'since', 'until', 'before', 'grouped', 'cluster_events', 'limit');
       return fromGetHistoryResponse(await call('GetHistory', toGetHistoryRequest(query, options), options), query);
     },
     why: async (query, options = {}) => fromWhyResponse(await call('Why', toWhyRequest(query, options), options)),

@@ -7,7 +7,7 @@ import {
 } from '../../shared/replicated/access/tokens.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import type { TokenCommand } from '../../shared/replicated/machine.ts';
-import { rightsAfter } from '../../shared/replicated/validation/token-request.ts';
+import { findIneffective, rightsAfter } from '../../shared/replicated/validation/token-request.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { maxHashesPerCommand } from '../../state/registry/token-codecs.ts';
 import { maxTokens } from '../../state/registry/token-table.ts';
@@ -65,6 +65,8 @@ export class LocalTokens implements TokenService {
   async create(request: TokenRequest, hash: string, actor: string): Promise<TokenRecord> {
     const { name, valid_seconds } = request;
     const rights = rightsOf(request);
+    const refusal = findIneffective(rights, rights);
+    if (refusal) throw refusal;
     const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
     const token = requireToken(
       await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }),

@@ -7,7 +7,7 @@ import type { RegistryEvent } from '../../shared/replicated/machine.ts';
 import type { InstanceFilter } from '../../shared/replicated/queries/catalog-queries.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { CountedChanges } from './counted-changes.ts';
-import type { EventHistory } from './event-history.ts';
+import { type EventHistory, isFailure } from './event-history.ts';
 import { timesOf } from './event-index.ts';
 import { groupingChanges, toPastChange } from './grouped-changes.ts';
 import { visibleSideOf } from './visible-side.ts';
@@ -90,19 +90,20 @@ export class PastChanges {
 }
 
 export function instanceFilterOf(query: HistoryQuery): InstanceFilter {
-  const { types, since, until, before, grouped, limit, cluster_events, ...filter } = query;
+  const { types, failures, since, until, before, grouped, limit, cluster_events, ...filter } = query;
   return filter;
 }
 
 /** Returns a test for whether an event matches the query, regardless of paging. */
 export function wantedBy(query: HistoryQuery): (event: RegistryEvent) => boolean {
-  const { types } = query;
+  const { types, failures } = query;
   const filter = instanceFilterOf(query);
   const [sinceMs, untilMs] = timesOf(query);
   return (event) =>
     sinceMs <= event.atMs &&
     event.atMs < untilMs &&
     (!types || types.includes(visibleSideOf(event, filter).type)) &&
+    (!failures || isFailure(event)) &&
     concerns(event, filter);
 }
 

@@ -16,6 +16,7 @@ import { Facts } from './facts/index.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { Mentions } from './mentions.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
+import { listNeedsOfPreview } from './preview-needs.ts';
 import type { Candidate, ProblemSummary, Sources } from './problems.ts';
 import { addingDetails, capture, findingProblem, isWorse, noDetails, timestampOf } from './problems.ts';
 import { removalOf } from './service-past.ts';
@@ -109,7 +110,7 @@ export function* makingOverview(
 
 /** Returns the services that can need attention or a mention. Only these few need a whole verdict. */
 function listDoubtful(
-  { catalog, rosters, lost }: Sources,
+  { catalog, rosters, lost, environment }: Sources,
   census: Census,
   reported: Iterable<string>,
 ): Iterable<string> {
@@ -123,6 +124,7 @@ function listDoubtful(
     // An environment that all instances have left for another one looks like a finished job.
     [...rosters.unsettledServices()].filter((name) => catalog.has(name)),
     rosters.keptNames.ofPreviews.map(({ service }) => service),
+    listNeedsOfPreview(catalog, census, environment),
     reported,
   ]);
 }

@@ -12,7 +12,7 @@ import {
   type ServiceNode,
 } from '../../shared/model/dependencies.ts';
 import type { ServiceNote } from '../../shared/model/overview.ts';
-import { type Verdict, verdictIn } from '../../shared/model/verdict.ts';
+import { verdictIn } from '../../shared/model/verdict.ts';
 import { baseOf, isPreview } from '../../shared/replicated/environment-names.ts';
 import { maxFurtherEnvironments } from '../../shared/replicated/environment-refusals.ts';
 import type { Environment } from '../../shared/replicated/records.ts';
@@ -21,6 +21,7 @@ import type { ListedService } from '../../state/registry/catalog/listed-service.
 import { makeNode } from '../../state/registry/catalog/service-counts.ts';
 import { formatTimestamp } from '../../state/registry/catalog/views.ts';
 import { type Census, takingCensus } from './census.ts';
+import { asNeededIn } from './preview-needs.ts';
 import { covering, nodeAmong } from './subject.ts';
 import { findEarlierRows, nodeWithout } from './verdict/counted-once.ts';
 import { type Records, Verdicts } from './verdict/index.ts';
@@ -114,9 +115,7 @@ function* findingMissing(
   for (const name of [...requiredBy.keys()].sort()) {
     if (slice.isOver()) yield;
     const reached = verdictIn(yield* verdicts.judgingOnce(name), environment);
-    // What a preview lacks raises no alarm, so no verdict calls the service missing by itself.
-    const verdict: Verdict = reached.state === 'stopped' ? { ...reached, state: 'missing', environment } : reached;
-    missing.push({ name, required_by: requiredBy.get(name) ?? [], verdict });
+    missing.push({ name, required_by: requiredBy.get(name) ?? [], verdict: asNeededIn(environment, reached) });
   }
   return missing;
 }

@@ -25,6 +25,7 @@ import { countingAmong } from './census.ts';
 import { findingDependentsAmong } from './dependents.ts';
 import { type Facts, toServiceFact } from './facts/index.ts';
 import { listingOf } from './past-listing.ts';
+import { selectingVerdict } from './preview-needs.ts';
 import { findingFailuresBeforeRestart, findingUpHistory, lastEventOf, upChangeOf } from './service-past.ts';
 import type { Covers } from './subject.ts';
 import {
@@ -36,7 +37,6 @@ import {
   isInTrouble,
   listedAmong,
   nodeAmong,
-  selectVerdict,
 } from './subject.ts';
 import type { Records, Verdicts } from './verdict/index.ts';
 import type { LostDependents } from './verdict/needs.ts';
@@ -112,7 +112,7 @@ function isOut({ state }: EnvironmentVerdict): boolean {
 /** Returns the problem of a service in the environment of the overview, or else in the one that matters most. */
 export function* findingProblem(sources: Sources, service: string, whole: Verdict): Sliced<Candidate | undefined> {
   const { catalog, rosters, environment } = sources;
-  const verdict = selectVerdict(whole, environment);
+  const verdict = yield* selectingVerdict(catalog, service, whole, environment);
   if (!(environment ? isInTrouble(verdict) : verdict.needs_attention)) return undefined;
   const covers = coveringVerdict(verdict);
   const listed = listedAmong(catalog.service(service), covers);

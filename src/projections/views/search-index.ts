@@ -3,14 +3,17 @@
  * the services that have changed. The index only narrows the search: `search.ts` decides what matches.
  */
 
+import { append } from '../../shared/base/groups.ts';
 import { processBudget } from '../../shared/base/runtime/memory-budget.ts';
 import { longStep, type Sliced, slice, sorting } from '../../shared/base/slices.ts';
 import { hashOfText } from '../../shared/replicated/collections/hashes.ts';
 import { nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import type { ListedService } from '../../state/registry/catalog/listed-service.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
+import { valuesIn } from '../../state/registry/catalog/service-values.ts';
 import { ServiceTable } from './service-table.ts';
 import { SubstringIndex } from './substring-index.ts';
 
@@ -22,7 +25,12 @@ export interface Label {
   readonly kind: (typeof sharedKinds)[number];
   readonly value: string;
   services: number;
+  /** The number of its services in each environment. */
+  readonly environments: Map<Environment, number>;
 }
+
+/** The labels of one service, each with the environments in which the service has it. */
+type Labels = ReadonlyMap<Label, readonly Environment[]>;
 
 /** Instances of one service whose ids follow each other. They share one text, which saves most of the index's memory. */
 export interface Block {
@@ -39,10 +47,11 @@ const blockSizes = { usual: 16, most: 32 } as const;
 const idMark = '\t';
 
 interface Indexed {
-  readonly labels: readonly Label[];
+  readonly labels: Labels;
   readonly blocks: readonly Block[];
 }
 
+const noLabels: Labels = new Map();
 const indexes = new WeakMap<ReadonlyCatalog, SearchIndex>();
 
 /** Returns the index of a catalog, with at least the changes that were applied before the call. */
@@ -109,23 +118,26 @@ export class SearchIndex {
     if (service) this.#names.set(name, [name]);
     else this.#names.delete(name);
     const blocks = yield* this.#indexingBlocks(name, service?.sortedHeaders() ?? [], before?.blocks ?? []);
-    const labels = yield* this.#indexingLabels(service, before?.labels ?? []);
+    const labels = yield* this.#indexingLabels(service, before?.labels ?? noLabels);
     return service && { labels, blocks };
   }
 
-  *#indexingLabels(service: ListedService | undefined, before: readonly Label[]): Sliced<Label[]> {
-    const [labels, obsolete] = [new Set<Label>(), new Set(before)];
-    for (const [kind, value] of service ? listLabels(service) : []) {
+  *#indexingLabels(service: ListedService | undefined, before: Labels): Sliced<Labels> {
+    const labels = new Map<Label, Environment[]>();
+    for (const [kind, value, environment] of service ? listLabels(service) : []) {
       if (slice.isOver()) yield;
-      const label = this.#labelsByKey.get(`${kind} ${value}`) ?? { kind, value, services: 0 };
-      if (!labels.has(label) && !obsolete.delete(label)) this.#count(label, 1);
-      labels.add(label);
+      const label = this.#labelsByKey.get(`${kind} ${value}`) ?? { kind, value, services: 0, environments: new Map() };
+      if (!labels.has(label) && !before.has(label)) this.#count(label, 1);
+      if (labels.get(label)?.includes(environment)) continue;
+      append(labels, label, environment);
+      countIn(label, environment, 1);
     }
-    for (const label of obsolete) {
+    for (const [label, environments] of before) {
       if (slice.isOver()) yield;
-      this.#count(label, -1);
+      for (const environment of environments) countIn(label, environment, -1);
+      if (!labels.has(label)) this.#count(label, -1);
     }
-    return [...labels];
+    return labels.size > 0 ? labels : noLabels;
   }
 
   #count(label: Label, change: 1 | -1): void {
@@ -165,8 +177,17 @@ export class SearchIndex {
   }
 }
 
-function* listLabels(service: ListedService): Iterable<readonly [Label['kind'], string]> {
-  for (const kind of sharedKinds) for (const value of service.valuesOf(kind)) yield [kind, value];
+function* listLabels(service: ListedService): Iterable<readonly [Label['kind'], string, Environment]> {
+  for (const profile of service.profiles())
+    for (const kind of sharedKinds)
+      for (const value of valuesIn[kind](profile))
+        yield [kind, value, profile.metadata.environment ?? assumedEnvironment];
+}
+
+function countIn({ environments }: Label, environment: Environment, change: 1 | -1): void {
+  const services = (environments.get(environment) ?? 0) + change;
+  if (services > 0) environments.set(environment, services);
+  else environments.delete(environment);
 }
 
 function* inBlocks(rows: Iterable<Row>): Iterable<Row[]> {

@@ -4,12 +4,15 @@ import type { SearchHit } from '../../shared/model/overview.ts';
 import { lowerBound } from '../../shared/replicated/collections/sorted-keys.ts';
 import type { Instance } from '../../shared/replicated/machine.ts';
 import { isNodeInstance, nodeNameOf, standsForNodes } from '../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../shared/replicated/records.ts';
 import { hideSecrets } from '../../shared/replicated/secrets.ts';
 import type { ReadonlyCatalog } from '../../state/registry/catalog/catalog.ts';
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import type { Row } from '../../state/registry/catalog/rows.ts';
 import { type Block, type Label, type SearchIndex, sharedKinds, takingSearchIndex } from './search-index.ts';
+import { environmentsOf } from './subject.ts';
 import { stepsToCompare } from './substring-index.ts';
+import { findingNeeds, inReportOrder } from './verdict/needs.ts';
 
 const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
 
@@ -25,7 +28,18 @@ export function* searching(catalog: ReadonlyCatalog, text: string, limit: number
   yield* search.inNames(yield* index.findingNamed(text));
   yield* search.inMissing(catalog.dependents.missing);
   if (!search.isFull) yield* search.inInstances(yield* index.findingBlocks(catalog, text), index);
-  return search.hits;
+  const hits: SearchHit[] = [];
+  for (const hit of search.hits) {
+    const isMissing = hit.kind === 'service' && !hit.status;
+    hits.push(isMissing ? { ...hit, ...placedIn(yield* findingNeeds(catalog, hit.match, () => true)) } : hit);
+  }
+  return hits;
+}
+
+/** Returns the field `environments` of a hit, which most registries never need. */
+function placedIn(labels: Iterable<Environment | undefined>): Pick<SearchHit, 'environments'> {
+  const environments = inReportOrder(new Set(Array.from(labels, (each) => each ?? assumedEnvironment)));
+  return environments.every((each) => each === assumedEnvironment) ? {} : { environments };
 }
 
 /** A case-insensitive substring search that keeps only the best hits. */
@@ -79,15 +93,17 @@ class TextSearch {
     const left = this.#limit - leading.length;
     const others = left > 0 ? yield* filtering(names, (name) => name.indexOf(text) > 0, left) : [];
     for (const name of leading.concat(others)) {
-      const status = this.#catalog.service(name)?.status;
-      if (status) this.#add({ kind: 'service', service: name, match: name, status });
+      const listed = this.#catalog.service(name);
+      if (!listed) continue;
+      const { status } = listed;
+      this.#add({ kind: 'service', service: name, match: name, status, ...placedIn(environmentsOf(listed)) });
     }
   }
 
   /** Finds tags, owners and regions. */
   *inLabels(labels: readonly Label[]): Sliced<void> {
-    for (const { kind, value: match, services } of labels) {
-      if (services > 0 && this.#isIn(match)) this.#add({ kind, match, services });
+    for (const { kind, value: match, services, environments } of labels) {
+      if (services > 0 && this.#isIn(match)) this.#add({ kind, match, services, ...placedIn(environments.keys()) });
       if (slice.isOver(this.#step)) yield;
     }
   }
@@ -139,9 +155,11 @@ class TextSearch {
 
   #addInstance(instance: Instance): void {
     if (isNodeInstance(instance.registration)) return;
-    const { name: service, id } = instance.registration;
+    const { name: service, id, metadata } = instance.registration;
     const match = this.#textOf(instance);
-    if (match !== undefined) this.#add({ kind: 'instance', service, instance: id, match, status: instance.status });
+    if (match === undefined) return;
+    const { status } = instance;
+    this.#add({ kind: 'instance', service, instance: id, match, status, ...placedIn([metadata.environment]) });
   }
 
   #textOf({ registration: { id, interfaces, version } }: Instance): string | undefined {

@@ -1,10 +1,9 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { leaderLookupOf } from '../../shared/model/advice/unserved.ts';
+import { canList } from '../../shared/model/listability.ts';
 import type { Unserved } from '../../shared/model/overview.ts';
 import { choiceOf, never, type TrafficInterface, traffic, trafficInterfaces } from '../../shared/model/traffic.ts';
-import { xdsEndpointOf } from '../../shared/model/xds/endpoint.ts';
 import { conditionOf, isServing, type TrafficState } from '../../shared/replicated/conditions.ts';
-import { endpointsOf } from '../../shared/replicated/endpoints.ts';
 import { type InstanceHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
 import { electionOf } from '../../shared/replicated/locks/election-groups.ts';
 import type { RegistryEvent } from '../../shared/replicated/machine.ts';
@@ -14,21 +13,6 @@ import { covering } from './subject.ts';
 
 /** A handover with the default times has ended 30 s after the former leader's last heartbeat. */
 const handoverMs = 35_000;
-
-const always = () => true;
-
-/**
- * Whether an interface can return an instance at all. A service without any such instance, for example a command, is not
- * missing at that interface.
- */
-const canList: Readonly<Record<TrafficInterface, (instance: InstanceHeader) => boolean>> = {
-  clients: always,
-  dns: hasPort,
-  xds: ({ registration }) => xdsEndpointOf(unpackRegistration(registration).interfaces) !== null,
-  consul: hasPort,
-  prometheus: hasPort,
-  mcp: always,
-};
 
 type IsIncluded = (instance: InstanceHeader) => boolean;
 
@@ -45,7 +29,11 @@ export function* findingUnserved(service: ListedService, environment?: Environme
 /** Returns whether this instance alone gives every interface something to return. @param size that of its service */
 export function isReturnedEverywhere(instance: InstanceHeader, size: number): boolean {
   const { drain, health } = conditionOf(instance);
-  return !drain && traffic[health].consul === 'passing' && (size === 1 || hasPort(instance));
+  return (
+    !drain &&
+    traffic[health].consul === 'passing' &&
+    (size === 1 || canList.dns(unpackRegistration(instance.registration)))
+  );
 }
 
 function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
@@ -58,7 +46,8 @@ function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unse
     if (isReturnedEverywhere(instance, service.size)) return null;
     const condition = conditionOf(instance);
     const state = condition.drain ?? condition.health;
-    const listing = lacking.filter((each) => canList[each](instance));
+    const registration = unpackRegistration(instance.registration);
+    const listing = lacking.filter((each) => canList[each](registration));
     for (const each of listing) applicable.add(each);
     states.add(state);
     lacking = lacking.filter((each) => choiceOf(condition, each) === never || !listing.includes(each));
@@ -115,9 +104,4 @@ export function* findingLongVacancy(
 
 function inElectionOf(environment: Environment | undefined): IsIncluded {
   return ({ registration }) => electionOf(registration.metadata.environment) === electionOf(environment);
-}
-
-function hasPort({ registration }: InstanceHeader): boolean {
-  const { compat, interfaces } = unpackRegistration(registration);
-  return compat !== undefined || endpointsOf(interfaces).length > 0;
 }

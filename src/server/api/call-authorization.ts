@@ -5,6 +5,7 @@ import type { ServedOptions, Source } from '../../shared/model/service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
+import { nameIn } from './access/grants.ts';
 import type { Identity } from './access/identity.ts';
 import { asRegistryError } from './error-table.ts';
 import { noteRefusedHeartbeat } from './heartbeats.ts';
@@ -100,6 +101,7 @@ export class CallAuthorization implements Permissions {
     const { services } = this.#pipeline;
     this.#operation = operation;
     this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
+    this.#entry?.noteName(typeof target === 'string' ? target : nameIn(target));
     this.#isIntroduction =
       (operation === operations.status || operation === operations.directory || operation === operations.whoAmI) &&
       this.#arrival.header('authorization') === undefined;
@@ -257,7 +259,8 @@ export class CallAuthorization implements Permissions {
       return error;
     }
     if (this.#operation) noteRefusedHeartbeat(services, this.#operation, this.#arrival.client, error, target);
-    this.#entry?.endEarly(asRegistryError(error).code);
+    this.#entry?.noteRefusal(asRegistryError(error).code);
+    if (!this.#identifying) this.#entry?.endEarly(asRegistryError(error).code);
     if (this.#isRejected || (this.#isIntroduction && error.code === 'unauthorized')) return error;
     this.#isRejected = true;
     rejections.add(error, this.#arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);

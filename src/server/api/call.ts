@@ -295,6 +295,11 @@ export class Call implements CallState {
     return this.#caller.source;
   }
 
+  /** Tells the audit what a request is about, in case its operation is refused before it gets its input. */
+  nameTarget(name: string | undefined): void {
+    this.#caller.entry?.noteName(name);
+  }
+
   presentToken(token: string): void {
     this.#caller.presentToken(token);
   }

@@ -52,6 +52,7 @@ export const omittedWhenEmpty: ReadonlySet<string> = new Set([
   'RecordedChange.instances',
   'RecordedChange.nodes',
   'RegisterResponse.warnings',
+  'SearchHit.environments',
   'ServiceFact.callers',
   'ServiceFact.instances',
   'ServiceFact.parts',

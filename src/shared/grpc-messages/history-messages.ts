@@ -17,6 +17,7 @@ import { type ChangeMessage, fromChange, toChange } from './watch-messages.ts';
 
 export interface GetHistoryRequest extends QueryRequest {
   readonly types?: HistoryQuery['types'];
+  readonly failures?: boolean | undefined;
   readonly since?: string | undefined;
   readonly until?: string | undefined;
   readonly before_revision?: number | undefined;
@@ -46,15 +47,16 @@ export interface SearchResponse extends QueryResponse {
 }
 
 export function toGetHistoryRequest(query: HistoryQuery, options: ReadOptions): GetHistoryRequest {
-  const { types, since, until, before: before_revision, grouped, cluster_events, limit, ...filter } = query;
-  return { types, since, until, before_revision, grouped, cluster_events, limit, ...toQueryRequest(filter, options) };
+  const { types, failures, since, until, before: before_revision, grouped, cluster_events, limit, ...filter } = query;
+  const own = { types, failures, since, until, before_revision, grouped, cluster_events, limit };
+  return { ...own, ...toQueryRequest(filter, options) };
 }
 
 /** Converts the request to a query, which the caller must still validate. */
 export function fromGetHistoryRequest(request: GetHistoryRequest): HistoryQuery {
   const { filter, types, since, until, before_revision: before, grouped, limit } = request;
-  const cluster_events = request.cluster_events || undefined;
-  return { ...fromFilter(filter), types, since, until, before, grouped, cluster_events, limit: limit || undefined };
+  const flags = { failures: request.failures || undefined, cluster_events: request.cluster_events || undefined };
+  return { ...fromFilter(filter), types, since, until, before, grouped, ...flags, limit: limit || undefined };
 }
 
 /** Converts a page except for the elements of its lists. The caller converts each element with `toHistoryMessage`. */

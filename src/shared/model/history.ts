@@ -7,6 +7,8 @@ export type * from './responses/history.ts';
 export interface HistoryQuery extends InstanceFilter {
   /** Selects only changes of these types. */
   readonly types?: readonly ChangeType[] | undefined;
+  /** If true, selects only the changes in which an instance became unhealthy, expired or crashed. */
+  readonly failures?: boolean | undefined;
   /** Selects only changes from this time on. The format is RFC 3339, such as `2026-01-01T12:00:00Z`. */
   readonly since?: string | undefined;
   /** Selects only changes before this time. */

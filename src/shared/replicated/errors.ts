@@ -52,6 +52,7 @@ const problems = [
   /** The client has tried its members, and none of them has served the call. */
   'no_member_responded',
   'token_expired',
+  'token_deleted',
   /** The registry runs a release that does not have the operation. */
   'older_release',
 ] as const;

@@ -7,9 +7,11 @@ import { takingCensus } from '../../../src/projections/views/census.ts';
 import { findingDependentsAmong } from '../../../src/projections/views/dependents.ts';
 import { searching } from '../../../src/projections/views/search.ts';
 import { TaskIndex } from '../../../src/projections/views/task-index.ts';
+import { inReportOrder } from '../../../src/projections/views/verdict/needs.ts';
 import { mayBeNear } from '../../../src/projections/views/why/place-marks.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
 import type { SearchHit } from '../../../src/shared/model/overview.ts';
+import { isPreview } from '../../../src/shared/replicated/environment-names.ts';
 import type { Environment, Registration } from '../../../src/shared/replicated/records.ts';
 import type { ReadonlyCatalog } from '../../../src/state/registry/catalog/catalog.ts';
 import { Incidents } from '../../harness/incidents.ts';
@@ -79,25 +81,43 @@ class RandomFleet extends Incidents {
 
 function scanForHits(catalog: ReadonlyCatalog, text: string): SearchHit[] {
   const has = (value: string | undefined) => value?.toLowerCase().includes(text.toLowerCase());
-  const registrations = Array.from(catalog.all(), (each) => each.registration);
+  const instances = [...catalog.all()];
+  const registrations = instances.map((each) => each.registration);
   const hits: SearchHit[] = [];
+  const placesOf = (isOwn: (each: Registration) => boolean | undefined) => {
+    const own = registrations.filter(isOwn).map(({ metadata }) => metadata.environment ?? 'production');
+    const environments = inReportOrder(new Set(own));
+    return environments.some((each) => each !== 'production') && { environments };
+  };
   for (const { name, status } of catalog.allServices())
-    if (has(name)) hits.push({ kind: 'service', service: name, match: name, status });
-  for (const name of catalog.dependents.missing)
-    if (has(name)) hits.push({ kind: 'service', service: name, match: name });
+    if (has(name))
+      hits.push({ kind: 'service', service: name, match: name, status, ...placesOf((each) => each.name === name) });
+  for (const name of catalog.dependents.missing) {
+    const needs = ({ metadata }: Registration) =>
+      !isPreview(metadata.environment) && metadata.dependencies?.includes(name);
+    if (has(name)) hits.push({ kind: 'service', service: name, match: name, ...placesOf(needs) });
+  }
   for (const kind of ['tag', 'owner', 'region'] as const) {
     const valueIn = ({ metadata }: Registration) => (kind === 'tag' ? metadata.tags?.[0] : metadata[kind]) as string;
     for (const match of new Set(registrations.map(valueIn).filter(has))) {
       const { size } = new Set(registrations.filter((each) => valueIn(each) === match).map(({ name }) => name));
-      hits.push({ kind, match, services: size });
+      hits.push({ kind, match, services: size, ...placesOf((each) => valueIn(each) === match) });
     }
   }
-  for (const { registration, status } of catalog.all()) {
+  for (const { registration, status } of instances) {
     const { name, id, interfaces, version } = registration;
     const versions = /^\d+\./.test(text) && !version.startsWith(text) ? [] : [version];
     const texts = name === 'manifest-agent' ? [id] : [id, interfaces.REST?.replace('hunter2', '(hidden)'), ...versions];
     const match = texts.find(has);
-    if (match) hits.push({ kind: 'instance', service: name, instance: id, match, status });
+    if (match)
+      hits.push({
+        kind: 'instance',
+        service: name,
+        instance: id,
+        match,
+        status,
+        ...placesOf((each) => each === registration && name !== 'manifest-agent'),
+      });
   }
   return hits;
 }

@@ -8,6 +8,7 @@ import { undoneLimitCodes } from '../../../shared/model/advice/findings.ts';
 import type { ClusterStatus } from '../../../shared/model/service.ts';
 import type { Rights } from '../../../shared/replicated/access/tokens.ts';
 import {
+  findIneffective,
   parseRequest,
   parseTokenRequest,
   tokenName,
@@ -173,23 +174,18 @@ export function addTokenCommand(program: CommandWithHelp, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, readServices, write = [], environment, backup, readKeys, writeKeys, source, node } = flags;
+  const { read, readServices, write = [], backup, readKeys, writeKeys, node } = flags;
   const { admin = false, expires } = flags;
-  if (environment && admin) {
-    const hint = "replace --admin with --write '*'";
-    throw usageError('an admin token cannot be limited to environments', hint);
-  }
   if (readServices && read) {
     throw usageError('--read allows reading all services, and --read-services only some', 'give only one of them');
   }
-  if (environment && write.length === 0 && !readServices) {
-    const hint = "add --write 'PATTERN' or --read-services 'PATTERN', with '*' for all services of the environment";
-    throw usageError('without --read-services, --environment limits only writes', hint);
-  }
-  if (source && !admin && write.length === 0) {
-    const hint = "add --write 'PATTERN' for the services of the source, or --write '*' for all services";
-    throw usageError('--source alone allows no instance in the source', hint);
-  }
+  const valid_seconds =
+    expires === undefined ? undefined : Math.ceil(parseDurationMs(expires, '--expires', tenYearsMs) / 1_000);
+  const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
+  const request = parseTokenRequest(body);
+  const refusal = findIneffective(request, request);
+  const alternative = refusal?.field === 'environments' ? " or --read-services 'PATTERN'" : '';
+  if (refusal) throw usageError(refusal.message, `add --write 'PATTERN'${alternative}`);
   if (
     !read &&
     !readServices &&
@@ -205,10 +201,6 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
       "add --read, --write 'PATTERN', --read-keys PREFIX, --write-keys PREFIX, --backup or --admin",
     );
   }
-  const valid_seconds =
-    expires === undefined ? undefined : Math.ceil(parseDurationMs(expires, '--expires', tenYearsMs) / 1_000);
-  const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
-  parseTokenRequest(body);
   const created = await askAsOperator<CreatedToken>(flags, { method: 'POST', path: '/v1/tokens', body });
   io.protectOutput?.();
   io.write((await renderData(created, flags.output)) ?? `${created.token}\n`);

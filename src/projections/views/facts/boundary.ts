@@ -2,6 +2,7 @@
 
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { boundaryText } from '../../../shared/model/selector/boundary-text.ts';
+import { stepsOf } from '../../../shared/model/selector/reach.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf } from '../../../shared/model/verdict.ts';
 import { baseOf, isFurther } from '../../../shared/replicated/environment-names.ts';
 import type { Environment } from '../../../shared/replicated/records.ts';
@@ -16,8 +17,9 @@ export function* describingBoundary(
   service: string,
   caller: Environment | undefined,
 ): Sliced<string | undefined> {
-  // The service has run in the caller's own environment, so its absence there has nothing to do with the boundary.
-  if (facts.rosters.of(service).some(({ environment }) => environment === caller)) return undefined;
+  // The service has run in the caller's own environment or in its base, so its absence has nothing to do with the boundary.
+  const steps = caller ? stepsOf(caller) : [];
+  if (facts.rosters.of(service).some(({ environment }) => steps.includes(environment))) return undefined;
   const tallies = yield* tallying(facts.catalog.service(service));
   if (reachedTallies(tallies, reachFor(facts, service, caller), facts.sharing).length > 0) return undefined;
   const claims = claimsFor(facts, service, caller);

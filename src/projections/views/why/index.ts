@@ -31,8 +31,9 @@ import { Facts, toServiceFact } from '../facts/index.ts';
 import { findingPreviewLoss, lacksInPreview } from '../facts/preview-loss.ts';
 import type { FoundFact } from '../facts/scene.ts';
 import { listingNodeProblems, worstNodeProblems } from '../nodes.ts';
+import { selectingVerdict } from '../preview-needs.ts';
 import type { Sharing } from '../reach.ts';
-import { environmentOfVerdict, selectVerdict } from '../subject.ts';
+import { environmentOfVerdict } from '../subject.ts';
 import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { CallEvidence } from '../verdict/calls.ts';
 import { Verdicts } from '../verdict/index.ts';
@@ -146,7 +147,8 @@ async function explainPresent(sources: Sources, inquiry: Inquiry): Promise<Draft
   const { catalog, rosters, reader } = sources;
   const { service, nowMs, environment } = inquiry;
   const verdicts = new Verdicts(sources);
-  const verdict = selectVerdict(await reader.run(verdicts.judging(service)), environment);
+  const whole = await reader.run(verdicts.judging(service));
+  const verdict = await reader.run(selectingVerdict(catalog, service, whole, environment));
   const source = new Facts({ ...sources, environment: environmentOfVerdict(verdict) }, verdicts);
   if (standsForNodes(service) && !nodesIn(catalog)[Symbol.iterator]().next().done) {
     const summary = summaryOfNodes(worstNodeProblems(await reader.run(listingNodeProblems(sources))));

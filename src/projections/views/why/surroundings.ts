@@ -4,7 +4,7 @@ import { isServing, standingOf } from '../../../shared/replicated/conditions.ts'
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { isNodeInstance } from '../../../shared/replicated/nodes/nodes.ts';
-import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { classOf } from '../../history/local-events.ts';
 import { findingDependentsAmong } from '../dependents.ts';
 import { reaches } from '../reach.ts';
@@ -66,7 +66,7 @@ export async function findSurroundings(sources: Sources, outage: Outage): Promis
   const failures = before.failures.reverse().concat(after.failures);
   const dependents = await reader.run(findingDependents(sources, nameOf(loss), loss, failures));
   const isAffected = (other: Loss) =>
-    reaches(sources, environmentOf(other.instance), loss.instance) &&
+    reaches(sources, environmentOf(other.instance) ?? findPlainCaller(sources, loss), loss.instance) &&
     cameFirst(loss, other) &&
     latestMsOf(other) <= endMs;
   const isOfDependent = (other: Loss) => dependents.has(nameOf(other)) && isAffected(other);
@@ -139,6 +139,14 @@ function failureOf(event: RegistryEvent): Loss[] {
     return [];
   const kind = kindOfChange(event);
   return kind && isFailureKind(kind) ? [{ kind, instance, event }] : [];
+}
+
+/**
+ * Returns the environment that counts for the dependents without a label. If production has run the service, they lack its
+ * instances there, even if production has not kept the name.
+ */
+function findPlainCaller({ rosters }: Sources, loss: Loss): Environment | undefined {
+  return rosters.of(nameOf(loss)).find(({ environment }) => environment === assumedEnvironment)?.environment;
 }
 
 /** Covers the environments whose callers reach the instance of a loss. A preview counts only for its own losses. */

@@ -86,6 +86,8 @@ export class PendingEntry {
   readonly #rule: AuditRule;
   readonly #call: AuditedCall;
   #isDecided = false;
+  #name: string | undefined;
+  #refusal: RegistryError['code'] | undefined;
 
   constructor(trail: AuditTrail, rule: AuditRule, call: AuditedCall) {
     this.#trail = trail;
@@ -116,11 +118,24 @@ export class PendingEntry {
     return result;
   }
 
+  /** Remembers the first name in the request, as the target of a refusal. */
+  noteName(name: string | undefined): void {
+    this.#name ??= name;
+  }
+
+  /** Decides the result, while the entry waits for a body that can name its target. */
+  noteRefusal(error: RegistryError['code']): void {
+    this.#refusal ??= error;
+  }
+
   /** Records that the request has ended with an error. It does nothing if the operation has begun, or after the first call. */
-  endEarly(error: RegistryError['code']): void {
+  endEarly(code: RegistryError['code']): void {
     if (this.#isDecided) return;
     this.#isDecided = true;
-    void this.#trail.add(this.#rule, { ...callerOf(this.#call), error });
+    const error = this.#refusal ?? code;
+    // Refusals with different targets share no entry, so a caller without a valid token must not choose one.
+    const hasToken = error === 'forbidden' && this.#call.identity.kind !== 'anonymous';
+    void this.#trail.add(this.#rule, { ...callerOf(this.#call), target: hasToken ? this.#name : undefined, error });
   }
 }
 

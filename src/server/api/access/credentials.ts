@@ -5,7 +5,7 @@ import type { TokenService } from '../../../shared/model/access/token-service.ts
 import { enrolAgain } from '../../../shared/model/nodes/enrol-again.ts';
 import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
 import { rightsOf, type StoredToken } from '../../../shared/replicated/access/tokens.ts';
-import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { type ErrorProblem, RegistryError } from '../../../shared/replicated/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
 import { readLimitOf } from './limited-readers.ts';
@@ -51,6 +51,7 @@ export function deletedToken(): RegistryError {
   return new RegistryError(
     'unauthorized',
     `The token was deleted, or is from another cluster. Ask for a new one. ${enrolAgain}`,
+    { details: { problem: 'token_deleted' satisfies ErrorProblem } },
   );
 }
 

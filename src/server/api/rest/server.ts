@@ -13,6 +13,7 @@ import type { HostCheck } from '../../../shared/listeners/host-check.ts';
 import { servePlainClients } from '../../../shared/listeners/plain-clients.ts';
 import { maxHeadBytes } from '../../../shared/listeners/request-head.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
+import { nameIn } from '../access/grants.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveWhenFree } from '../admission/socket-queues.ts';
@@ -329,12 +330,27 @@ function serve(app: FastifyInstance, route: ServedRoute, hosts: HostCheck): void
       },
       handler: (request, reply) => {
         const { raw: response } = reply;
+        if (endpoint.operation.audit) request.call.nameTarget(targetOf(request));
         // A pipelined request begins only when the earlier responses are sent, unless it has a body and follows no
         // write. Behind a watch, a long response would otherwise stay in memory indefinitely.
         if (response.socket || (request.body && !isBehindWrite(response))) begin(route, request, reply);
         else response.once('socket', () => queueMicrotask(() => begin(route, request, reply)));
       },
     });
+  }
+}
+
+/** A longer body is not parsed before the caller's right is known. */
+const maxNamingBytes = 4 * 1024;
+
+/** Returns the name in the path of a request, or else in its unparsed body. */
+function targetOf({ params, body }: FastifyRequest): string | undefined {
+  const [inPath] = Object.values<string>(Object(params));
+  if (inPath !== undefined || !Buffer.isBuffer(body) || body.length > maxNamingBytes) return inPath;
+  try {
+    return nameIn(parseJsonBody(body));
+  } catch {
+    return undefined;
   }
 }
 

@@ -111,6 +111,7 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     ...parseInstanceFilter(raw, [
       ...serviceFilters,
       'type',
+      'failures',
       'since',
       'until',
       'before',
@@ -120,6 +121,7 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
       ...alsoAllowed,
     ]),
     types: repeated(raw, 'type', changeTypes.length),
+    failures: single(raw, 'failures'),
     since: single(raw, 'since'),
     until: single(raw, 'until'),
     before: single(raw, 'before'),

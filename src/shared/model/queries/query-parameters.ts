@@ -90,6 +90,7 @@ const parameterOf: ReadonlyMap<string, string> = new Map<keyof Query, string>([
     ['limit', 'offset', 'cursor', 'from', 'initial', 'since', 'until', 'before', 'grouped', 'cluster_events'] as const
   ).map((name) => [name, name] as const),
   ['types', 'type'],
+  ['failures', 'failures'],
   ['consul', 'consul'],
   ['progress', 'progress'],
 ]);
@@ -174,6 +175,7 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
     case 'leader':
     case 'initial':
     case 'consul':
+    case 'failures':
     case 'grouped':
     case 'cluster_events':
       return typeof value === 'boolean' ? null : 'true or false';

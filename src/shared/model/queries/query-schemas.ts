@@ -105,6 +105,7 @@ export const querySchemas = {
   since: time,
   until: time,
   before: revision,
+  failures: truth,
   grouped: truth,
   cluster_events: truth,
   at: time,

@@ -24,6 +24,8 @@ export interface SearchHit {
   readonly status?: Status | undefined;
   /** Number of services with this tag, owner or region. */
   readonly services?: number | undefined;
+  /** The environments that have the hit, or that need the missing service. Absent if that is only production. */
+  readonly environments?: readonly Environment[] | undefined;
 }
 
 /** An environment or a preview that has an instance or a problem. */

@@ -7,7 +7,7 @@ import {
   type TokenRequest,
   type TokenUpdate,
 } from '../access/tokens.ts';
-import { invalidField } from '../errors.ts';
+import { invalidField, type RegistryError } from '../errors.ts';
 import { nodeNames } from '../nodes/nodes.ts';
 import { environmentPattern, maxNameCharacters } from './registration-schemas.ts';
 import { safeParse } from './safe-parse.ts';
@@ -113,7 +113,7 @@ export function parseTokenRequest(body: unknown): TokenRequest {
   if (rights.read_services && (rights.admin || rights.backup)) {
     throw invalidField(
       'read_services',
-      'A token with the right admin or backup cannot be limited to read_services, because a backup contains all services. Create another token for that right.',
+      'A token with the right admin or backup cannot be limited to readable services, because a backup contains all services. Create another token for that right.',
     );
   }
   if (rights.node && (rights.admin || rights.backup || rights.sources?.length)) {
@@ -134,6 +134,28 @@ export function parseTokenRequest(body: unknown): TokenRequest {
     ...rightsOf({ ...rights, environments, read_services, read_keys, write_keys, sources }),
     valid_seconds,
   };
+}
+
+/**
+ * Returns the error for a limit or a right that would have no effect, because its owner would rely on it. The log can hold
+ * such tokens, so `parseTokenRequest` accepts them.
+ * @param asked the fields that the request sets. An update may always take a right away.
+ */
+export function findIneffective({ write, admin, read_services }: Rights, asked: TokenUpdate): RegistryError | null {
+  if (admin || write.length > 0) return null;
+  if (asked.environments && !read_services) {
+    return invalidField(
+      'environments',
+      'This token would read all environments, because without readable services an environment limits only writes. Name the services that it may read or write, with "*" for all.',
+    );
+  }
+  if (asked.sources?.length) {
+    return invalidField(
+      'sources',
+      'The right on a source allows no instance in it. Name the services that the token may write, with "*" for all.',
+    );
+  }
+  return null;
 }
 
 const { shape } = tokenRequest;
@@ -161,7 +183,10 @@ export function rightsAfter(token: StoredToken, { add_write = [], ...replaced }:
     ...Object.fromEntries(given.map(([name, value]) => [name, value ?? undefined])),
   };
   const write = [...new Set([...(rights.write ?? []), ...add_write])];
-  return rightsOf(parseTokenRequest({ name: token.name, ...rights, write }));
+  const after = rightsOf(parseTokenRequest({ name: token.name, ...rights, write }));
+  const refusal = findIneffective(after, replaced);
+  if (refusal) throw refusal;
+  return after;
 }
 
 /**

@@ -15,7 +15,7 @@ export const maxValues = 20;
  */
 export const maxDependencies = 1_000;
 
-const valuesIn = {
+export const valuesIn = {
   tag: ({ metadata }) => metadata.tags ?? [],
   owner: ({ metadata: { owner } }) => (owner === undefined ? [] : [owner]),
   region: ({ metadata: { region } }) => (region === undefined ? [] : [region]),

@@ -24,7 +24,7 @@ test('the audit and the former holder name who revoked a lock', async () => {
     await member.ask(token, 'POST', '/v1/locks/report/revoke', { environment: 'staging' });
   expect((await claim()).body).toMatchObject({ state: 'revoked', revoked_by: 'ops (127.0.0.1)' });
   expect(await entriesOf('revoke-lock')).toMatchObject([
-    { identity: 'reader', result: 'refused' },
+    { identity: 'reader', target: 'report', result: 'refused' },
     { identity: 'ops', address: '127.0.0.1', target: 'report in staging', result: 'done' },
   ]);
 });

@@ -61,6 +61,8 @@ class SearchHit(TypedDict):
     status: NotRequired[str]
     #: Number of services with this tag, owner or region.
     services: NotRequired[int]
+    #: The environments that have the hit, or that need the missing service. Absent if that is only production.
+    environments: NotRequired[list[str]]
 
 
 class EnvironmentState(TypedDict):

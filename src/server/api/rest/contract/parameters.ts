@@ -98,6 +98,10 @@ const described = {
     description:
       'Only changes before this revision, or entries of the audit before this number. For the next page, use next of the previous one.',
   },
+  failures: {
+    description: 'Only the changes in which an instance became unhealthy, expired or crashed.',
+    standard: false,
+  },
   grouped: {
     description:
       'Combine equal changes of one service. The history combines changes that are at most 60 s apart, and a watch combines consecutive changes of status.',

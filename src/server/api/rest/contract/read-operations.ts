@@ -181,6 +181,7 @@ export const getHistory = {
     ...instanceFilters,
     ...serviceFilters,
     'type',
+    'failures',
     'since',
     'until',
     'before',

@@ -59,6 +59,12 @@ export const searchHits = z.array(
       .describe('The value that contains the text: a name, an id, an address, a version, a tag, an owner or a region.'),
     status: status.optional().describe('Health of the service or instance. A missing service has none.'),
     services: count.optional().describe('Number of services with this tag, owner or region.'),
+    environments: z
+      .array(environment)
+      .optional()
+      .describe(
+        'The environments that have the hit, or that need the missing service. Absent if that is only production.',
+      ),
   }),
 );
 
