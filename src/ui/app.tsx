@@ -2,7 +2,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { defaultDatacenter } from '../shared/replicated/datacenters.ts';
 import { environmentProblem, isEnvironment } from '../shared/replicated/environment-names.ts';
 import { gate } from './access/session.ts';
-import { environment, hasChoice } from './live/environment.ts';
+import { environment, hasChoice, sharedThings } from './live/environment.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';
 import { PageTitle } from './parts/frame/page-title.tsx';
@@ -145,7 +145,7 @@ function Registry() {
   const isFirst = useRef(true);
   useEffect(() => {
     const title = pageTitles.get(page);
-    const chosen = hasChoice.value && environment.value;
+    const chosen = hasChoice.value && !sharedThings.value && environment.value;
     const region = ownRegion.value !== defaultDatacenter && ownRegion.value;
     document.title = withoutBidiControls([subject, title, chosen, region, 'Manifest'].filter(Boolean).join(' – '));
   }, [page, subject, ownRegion.value, hasChoice.value, environment.value]);
@@ -162,7 +162,9 @@ function Registry() {
   // Move the focus to the content of a new page. Otherwise keyboard users and screen readers would stay at the old
   // link.
   useLayoutEffect(() => {
-    if (!isFirst.current) main.current?.focus({ preventScroll: true });
+    // Each arrow key in the choice of environment opens a page, and the user may want to go on to the next option.
+    const isChoosing = document.activeElement?.matches('.environment-choice select');
+    if (!isFirst.current && !isChoosing) main.current?.focus({ preventScroll: true });
     isFirst.current = false;
     return restoreScrollPosition();
   }, [page, shown, list]);
@@ -173,6 +175,7 @@ function Registry() {
       <LostBar />
       <main tabIndex={-1} ref={main}>
         {ignored.length > 0 && <p class="warn">This page cannot filter by {ignored.join(', ')}.</p>}
+        {hasChoice.value && sharedThings.value && <p class="soft">All environments share {sharedThings.value}.</p>}
         {PageComponent ? (
           <PageComponent key={`${replacedClusters.value} ${environment.value}`} subject={subject} query={query} />
         ) : (

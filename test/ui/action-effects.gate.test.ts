@@ -51,13 +51,13 @@ it('does not count instances that drain, fail or run in another environment', ()
   });
 });
 
-it("names the oldest candidate of the leader's environment as the next leader, or warns that there is none", () => {
+it("warns unless the leader's environment has another candidate", () => {
   const leader = instanceWith('a', { candidate: true, leader: true, lease_id: 1 });
   const staging = instanceWith('b', { candidate: true, lease_id: 2, metadata: { environment: 'staging' } });
   const others = [staging, instanceWith('c', { lease_id: 3 })];
   const candidates = [5, 4].map((lease_id) => instanceWith(`d${lease_id}`, { candidate: true, lease_id }));
   expect(effectsOf({ kind: 'drain', instance: leader }, [leader, ...others, ...candidates], 100)).toContainEqual({
-    text: 'This instance is the leader of billing, and d4 will take over.',
+    text: 'This instance is the leader of billing, and another candidate will take over.',
   });
   expect(warningsOf('drain', leader, ...others)).toEqual([
     'This instance is the leader of billing, and no other candidate can take over.',

@@ -29,6 +29,7 @@ describeInBrowser('the causes in the web UI', () => {
     await page.reload();
     await page.getByText('chora-manifest expect billing 0').waitFor();
     await page.getByRole('button', { name: 'Set expected number' }).click();
+    await page.getByLabel('Instances that should serve').fill('0');
     await page.getByRole('button', { name: 'Retire' }).click();
     await headline(page, 'billing is not running.').waitFor();
     expect(page.errors).toEqual([]);

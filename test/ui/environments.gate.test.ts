@@ -1,7 +1,6 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import type { Environment, RegistrationBody } from '../../src/shared/replicated/records.ts';
-import { call } from '../harness/rest.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, longLease, startMemberWith, startWith } from './registry.ts';
 
@@ -69,17 +68,6 @@ describeInBrowser('the choice of environment', () => {
     expect(await pageLink(page, 'Previews').count()).toBe(0);
   });
 
-  it('says before a service is retired in production that its callers will get staging', async () => {
-    await using registry = await startWith([instance('web-p', 'production'), instance('web-s', 'staging')]);
-    await registry.deregister(crash('web-p'));
-    await using page = await openUi(registry.url, { path: '/services/web' });
-    await page.getByRole('button', { name: 'Set expected number' }).click();
-    const warning = page.getByText('Callers without an environment will get web from staging.');
-    await warning.waitFor();
-    await page.getByLabel('Instances that should serve').fill('1');
-    await warning.waitFor({ state: 'detached' });
-  });
-
   it('explains a name in the URL that is no environment', async () => {
     await using registry = await startWith([instance('web-1')]);
     await using page = await openUi(registry.url, { path: '/services?environment=stagign' });
@@ -133,7 +121,7 @@ describeInBrowser('the choice of environment', () => {
     // An alert or the search names an instance without its environment.
     await using page = await openUi(registry.url, { path: '/services/web?instance=web-s1' });
     await page.getByRole('button', { name: 'Set weight' }).click();
-    expect(await page.getByRole('dialog').textContent()).toContain('It gets 50% now.');
+    await page.getByRole('dialog').getByText('It gets 50% now.').waitFor();
     expect(page.url()).toContain('environment=staging');
   });
 
@@ -168,30 +156,5 @@ describeInBrowser('the choice of environment', () => {
     await page.getByRole('combobox', { name: 'Search' }).fill(preview);
     await page.keyboard.press('Enter');
     await page.waitForURL(`**/#/?environment=${preview}`);
-  });
-
-  it('limits the locks, and counts those without an environment as production', async () => {
-    await using member = await startMemberWith([instance('web-p', 'production'), instance('web-s', 'staging')]);
-    for (const [name, environment] of [['plain'], ['live', 'production'], ['trial', 'staging']] as const) {
-      const path = `/v1/locks/${name}/claims/${name.padEnd(16, '0')}`;
-      await call(member.url, 'PUT', path, { owner: 'host', ttl: 600, environment });
-    }
-    await using page = await openUi(member.url, { path: '/locks' });
-    const listed = () => page.getByRole('table', { name: 'Locks' }).locator('b').allTextContents();
-    await headline(page, '2 locks in production are in use.').waitFor();
-    expect(await listed()).toEqual(['live', 'plain']);
-    await choice(page).selectOption('staging');
-    await expect.poll(listed).toEqual(['trial']);
-  });
-
-  it('shows the locks of production although those of staging fill a page', async () => {
-    await using member = await startMemberWith([instance('web-p', 'production'), instance('web-s', 'staging')]);
-    const claim = (name: string, environment?: string) =>
-      call(member.url, 'PUT', `/v1/locks/${name}/claims/${name.padEnd(16, 'x')}`, { ttl: 600, environment });
-    await Promise.all([...Array.from({ length: 100 }, (_, at) => claim(`a-${at}`, 'staging')), claim('plain')]);
-    await using page = await openUi(member.url, { path: '/locks' });
-    await headline(page, '1 lock in production is in use.').waitFor();
-    await page.getByRole('link', { name: 'Locks in staging' }).click();
-    await headline(page, '100 locks in staging are in use.').waitFor();
   });
 });

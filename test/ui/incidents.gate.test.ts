@@ -172,7 +172,7 @@ describeInBrowser('an incident on all pages', () => {
     expect(await page.getByText('may match').count()).toBe(0);
   });
 
-  it('mentions a service that has left production, and whose other instances do not match the owner', async () => {
+  it('finds by its owner a service that has left production, although its other instances have none', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
     const owned = { environment: 'production', owner: 'finance' } as const;
     await using registry = await startWith([
@@ -181,8 +181,8 @@ describeInBrowser('an incident on all pages', () => {
     ]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services?owner=finance' });
-    await page.getByText('No matching services.').waitFor();
-    expect(await page.getByText('1 service without instances may match as well.').count()).toBe(1);
+    await page.getByRole('row', { name: /pay 0 down/ }).waitFor();
+    expect(await page.getByText('may match').count()).toBe(0);
   });
 
   it('lists a service that production needs and that runs only in staging among the problems of production', async () => {

@@ -119,7 +119,7 @@ describeInBrowser('what a page shows', () => {
       await using page = await openUi(proxy.url, { path });
       await page.locator(row).first().waitFor();
       proxy.failing = '/';
-      await page.getByText('No member responds.').waitFor();
+      await page.getByText('This browser reaches no member.').waitFor();
       const field = page.getByRole('searchbox', { name: 'Name starts with' });
       await field.focus();
       await page.keyboard.type('mail');
@@ -138,7 +138,7 @@ describeInBrowser('what a page shows', () => {
     await using page = await openUi(proxy.url);
     await page.getByRole('button', { name: 'Pause' }).focus();
     proxy.failing = '/';
-    await page.getByText('No member responds.').waitFor();
+    await page.getByText('This browser reaches no member.').waitFor();
     // The browser takes the focus from hidden elements when it draws the page.
     await page.evaluate('new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))');
     const focused = () => page.evaluate('document.activeElement.textContent');

@@ -78,7 +78,7 @@ describeInBrowser('a page that stays open while the members change', () => {
         const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
         await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
         await cluster.kill(0);
-        await page.getByText('No member responds.').waitFor();
+        await page.getByText('This browser reaches no member.').waitFor();
         await page.getByRole('link', { name: 'Next step' }).click();
         await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
         await headline(page, / 2 members, leader/).waitFor();

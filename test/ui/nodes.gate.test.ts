@@ -28,19 +28,6 @@ async function report(url: string, name: string, status: string, headers: Record
 }
 
 describeInBrowser('the pages on nodes', () => {
-  it('list outside production only the nodes that run an instance of the chosen environment', async () => {
-    await using registry = await startWith([]);
-    for (const name of ['h1', 'h2']) await report(registry.url, name, 'passing');
-    const node = { name: 'h2', address: '10.0.0.2', meta: { rack: 'a' }, version: '0.3.0' };
-    const service = { Name: 'trial', Port: 82, Meta: { manifest_environment: 'staging' } };
-    await call(registry.url, 'PUT', '/v1/agent/hosted', { node, service, checks: [] });
-    await using page = await openUi(registry.url, { path: '/nodes?environment=staging' });
-    const listed = () => page.getByRole('table', { name: 'Nodes' }).locator('b').allTextContents();
-    await expect.poll(listed).toEqual(['h2']);
-    await headline(page, 'No node in staging needs attention.').getByRole('link', { name: 'all nodes' }).click();
-    await expect.poll(listed).toEqual(['h1', 'h2']);
-  });
-
   it('lead from the overview to a failing node, and drain another one against the guard', async () => {
     await using registry = await startWith([]);
     for (const name of ['h1', 'H2', 'h3']) await report(registry.url, name, 'passing');

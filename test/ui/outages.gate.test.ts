@@ -48,7 +48,7 @@ describeInBrowser('a page that stays open', () => {
       await cluster.kill(second);
       await page.getByText('No leader: old data').waitFor();
       await cluster.kill(third);
-      await page.getByText('No member responds.').waitFor();
+      await page.getByText('This browser reaches no member.').waitFor();
       await page.getByRole('heading', { name: / ago: \d+ instances/ }).waitFor();
 
       // Pages that were open before show their data again.

@@ -21,7 +21,7 @@ describeInBrowser('a page that stays open', () => {
           .waitFor();
         await cluster.kill(0, signal);
         for (const i of [1, 2]) await cluster.kill(i);
-        await page.getByText('No member responds.').waitFor();
+        await page.getByText('This browser reaches no member.').waitFor();
         for (const i of [1, 2]) cluster.startMember(i);
         await cluster.leader(60_000);
         await page.getByText('Live from').waitFor({ timeout: 30_000 });

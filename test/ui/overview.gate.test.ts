@@ -456,7 +456,7 @@ describeInBrowser('the overview', () => {
     const problems = page.getByRole('heading', { name: 'Needs attention', exact: true });
     const before = await problems.boundingBox();
     await registry[Symbol.asyncDispose]();
-    await page.getByText('No member responds.').waitFor();
+    await page.getByText('This browser reaches no member.').waitFor();
     expect(await problems.boundingBox()).toEqual(before);
   });
 

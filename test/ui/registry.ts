@@ -1,7 +1,7 @@
 import { ManifestClient } from '../../src/client/index.ts';
 import type { RegistrationBody } from '../../src/shared/replicated/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { waitFor } from '../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { adminToken, startSecured } from '../server/security/secured.ts';
 
 const atOnce = 50;
@@ -30,7 +30,7 @@ export async function startWith(instances: readonly RegistrationBody[]) {
 export async function startMemberWith(instances: readonly RegistrationBody[], flags: Record<string, string> = {}) {
   const { restPort, stop } = await startSecured({ secure: 'false', ...flags });
   const url = `http://127.0.0.1:${restPort}`;
-  const client = new ManifestClient(url, { authToken: adminToken });
+  const client = new ManifestClient(url, { authToken: adminToken, timeoutMs: patienceMs });
   for (const instance of instances) await client.register(instance);
   return {
     url,

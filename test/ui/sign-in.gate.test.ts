@@ -3,13 +3,22 @@ import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { freePorts } from '../harness/cluster.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { adminToken } from '../server/security/secured.ts';
 import { clientSecret, listen, startMemberFor, startProvider } from '../server/sign-in/provider.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf } from './registry.ts';
-import { button, hasCertutil, trustCa } from './secured-ui.ts';
+import { button, hasCertutil, signIn, trustCa } from './secured-ui.ts';
 
 const prefix = '/registry';
 const billing = '/services/billing?instance=billing-1';
+
+const expiredToken = {
+  error: 'unauthorized',
+  message: 'The token expired.',
+  request_id: 'r',
+  retryable: false,
+  details: { problem: 'token_expired' },
+};
 
 /** Starts a provider, and a member with two instances behind a reverse proxy that serves it under a path prefix. */
 async function setUp() {
@@ -122,6 +131,29 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await signInAs(tab, 'orderer');
     await tab.getByText('Your account "orderer@example.com" may not change billing.').waitFor();
     await page.getByRole('heading', { name: 'Sign in to Manifest' }).waitFor();
+  });
+
+  it('keeps an edit whose session has expired for the same person, and for nobody else', async () => {
+    const { url } = await setUp();
+    await using page = await openUi(url, { path: '/keys?new=true' });
+    const value = page.getByRole('textbox', { name: /^Value/ });
+    const expire = async () => {
+      await page.route('**/v1/whoami', (route) => route.fulfill({ status: 401, json: expiredToken }), { times: 1 });
+      await page.getByText('Your session has expired.').waitFor();
+    };
+    await signInAs(page, 'operator');
+    await page.getByLabel('Name').fill('colour');
+    await value.fill('blue');
+    await expire();
+    // The provider still knows the browser, and asks nothing.
+    await page.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
+    await expect.poll(() => value.inputValue()).toBe('blue');
+    expect(await page.evaluate('Object.values(sessionStorage).join()')).not.toContain('blue');
+
+    await expire();
+    await signIn(page, adminToken);
+    await page.getByRole('heading', { name: 'New key' }).waitFor();
+    expect(await value.inputValue()).toBe('');
   });
 
   it('explains each failure, and offers to sign in again', async () => {

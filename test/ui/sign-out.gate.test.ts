@@ -39,14 +39,14 @@ describeInBrowser('a sign-out', () => {
     await signIn(page, adminToken);
     await page.getByRole('link', { name: 'billing' }).first().waitFor();
     await member[Symbol.asyncDispose]();
-    await page.getByText('No member responds.').waitFor();
+    await page.getByText('This browser reaches no member.').waitFor();
     for (const width of [screens.desktop.width, 1100, 961, 900, 721, 600, screens.phone.width, 360]) {
       await page.setViewportSize({ width, height: 800 });
       expect(await button(page, 'Sign out').isVisible(), `at ${width} pixels`).toBe(true);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     }
     await button(page, 'Sign out').click();
-    await page.getByText('No member responds.').waitFor();
+    await page.getByText('This browser reaches no member.').waitFor();
     expect(await page.locator('body').textContent()).not.toContain('billing');
     expect(await stored(page)).not.toContain(adminToken);
   });

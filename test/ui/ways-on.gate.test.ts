@@ -97,6 +97,7 @@ describeInBrowser('a task in the web UI', () => {
     await page.getByRole('link', { name: /^Find out why ?: billing$/ }).click();
     await page.locator('.why', { hasText: 'exit code 7' }).waitFor();
     await button(page, 'Set expected number').click();
+    await page.getByLabel('Instances that should serve').fill('1');
     await button(page, 'Set number').click();
     await headline(page, 'billing is up.').waitFor();
   });

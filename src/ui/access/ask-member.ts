@@ -1,5 +1,6 @@
 import { bearerToken } from '../../client/calls/token.ts';
 import { type OutgoingRequest, request } from '../../client/rest/requests.ts';
+import { errorText } from '../../shared/base/text/error-text.ts';
 import type { IdentityRecord } from '../../shared/model/access/token-service.ts';
 import { RegistryError } from '../../shared/replicated/errors.ts';
 import { limitedReader, refusalIn } from '../live/refusal.ts';
@@ -25,6 +26,14 @@ export async function askMember<Body>(rest: OutgoingRequest): Promise<Body> {
   }
 }
 
+/** Asks whether the registry lets a caller read without a token. It may, as long as no member has refused that. */
+export function allowsAnonymous(): Promise<boolean> {
+  return request(registryUrl(), whoAmI, { timeoutMs }).then(
+    () => true,
+    (error) => refusalIn(error, false) === null,
+  );
+}
+
 /** A member accepts 16 KB of headers. Many proxies accept only 8 KB, and nginx then responds with status 400. */
 function isTooLong(authToken: string, error: unknown): boolean {
   if (authToken.length < 7_000 || !(error instanceof RegistryError)) return false;
@@ -43,7 +52,7 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
           `The token has ${Math.round(authToken.length / 1_024)} KB, which is too long for a request. It probably lists too many groups. An admin must let the provider send only the groups that Manifest needs, or use roles.`,
         );
       }
-      throw error;
+      throw new Error(refusalIn(error, true)?.reason ?? errorText(error));
     },
   );
   // A registry that allows anonymous callers ignores a text that does not look like one of its tokens.

@@ -1,7 +1,7 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { errorText } from '../../shared/base/text/error-text.ts';
 import type { SignInProvider } from '../../shared/model/access/sign-in.ts';
-import { signIn } from './ask-member.ts';
+import { allowsAnonymous, signIn } from './ask-member.ts';
 import { listProviders, returnFromProvider, visitProvider } from './provider-sign-in.ts';
 import { changeSession, gate, session } from './session.ts';
 import { useResponse } from './use-response.ts';
@@ -67,6 +67,7 @@ function SignIn({ reason, isChoice }: { readonly reason: string | null; readonly
   const field = useRef<HTMLInputElement>(null);
   const [error, setError] = useState(reason);
   const providers = useResponse('providers', listProviders);
+  const isOpenToAll = useResponse(isChoice && !session.value ? 'anonymous' : null, allowsAnonymous);
   useLayoutEffect(() => field.current?.focus(), [error]);
   const submit = (event: Event) => {
     event.preventDefault();
@@ -95,7 +96,7 @@ function SignIn({ reason, isChoice }: { readonly reason: string | null; readonly
         <button type="submit" class="button">
           Sign in
         </button>
-        {isChoice && (
+        {isChoice && (session.value || isOpenToAll) && (
           <button type="button" class="action" onClick={() => changeSession(session.value)}>
             {session.value ? 'Stay signed in' : 'Continue without a token'}
           </button>

@@ -14,6 +14,11 @@ export function listablePrefix(name: string): string {
   return at < 0 ? name : name.slice(0, at);
 }
 
+/** Marks the white space that a page would hide, so that two names do not look the same. */
+export function shownName(name: string): string {
+  return name.replace(/(?<=^|[\s/])\s|\s(?=$|[\s/])|[^\S ]/g, '␣');
+}
+
 /** Keeps the names that are in the folder, and cuts each name after the next `/`. */
 export function namesInFolder(names: readonly string[], folder: string): readonly string[] {
   const inside = names.filter((name) => name.startsWith(folder));

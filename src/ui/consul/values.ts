@@ -51,6 +51,23 @@ export function toEditable(bytes: Uint8Array): EditableValue {
   return { text: toBase64(bytes), format: 'base64' };
 }
 
+/** Shows the same bytes in another format. @returns `null` if a text field cannot keep them */
+export function converted(value: EditableValue, isToBase64: boolean): EditableValue | null {
+  const bytes = toBytes(value);
+  if (isToBase64) return { text: toBase64(bytes), format: 'base64' };
+  const editable = toEditable(bytes);
+  return editable.format === 'base64' ? null : editable;
+}
+
+export function isBase64(text: string): boolean {
+  try {
+    fromTypedBase64(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** `atob` also accepts spaces and missing padding, and so most sentences. Only line breaks may differ here. */
 function fromTypedBase64(text: string): Uint8Array {
   const bytes = fromBase64(text);

@@ -8,6 +8,7 @@ import {
   isOutage,
   shareText,
   shownVerdict,
+  usualCount,
   verdictOfService,
 } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
@@ -47,7 +48,7 @@ export function servicesOf(
         instances > 0 &&
         !isFromElsewhere(verdict, environment) &&
         failingCount(service) === 0 &&
-        shareText(service, instances + (problem?.instances_expired ?? 0));
+        shareText(service, usualCount(service));
       const isPlain = verdict.state === 'up' && !verdict.not_checked && !verdict.presumed;
       const state = isPlain && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);

@@ -16,6 +16,9 @@ export const limitedReader = {
   reason: 'This token may not read reports, so sign in with a token that may read all services.',
 } as const satisfies AccessRefusal;
 
+/** The member's own message goes on with advice for host agents. */
+const deletedToken = 'The token was deleted, or is from another cluster. Ask an admin for a new one.';
+
 /**
  * Recognises an error that asks for a token or for TLS. Returns `null` for all other errors, including those of a proxy
  * with its own login.
@@ -28,7 +31,7 @@ export function refusalIn(error: unknown, hasToken: boolean): AccessRefusal | nu
   if (error.code !== 'unauthorized' || error.details?.required === 'admin_token') return null;
   return {
     needs: 'token',
-    reason: hasToken ? error.message : null,
+    reason: !hasToken ? null : error.problem === 'token_deleted' ? deletedToken : error.message,
     ...(error.problem === 'token_expired' && { hasExpired: true }),
   };
 }

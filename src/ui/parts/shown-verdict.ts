@@ -10,6 +10,7 @@ import {
   presumedOf,
   serves,
   servingOf,
+  usualOf,
   type Verdict,
   type VerdictState,
   verdictStates,
@@ -97,6 +98,11 @@ export function verdictOfService({ verdict, status }: Judged, problem?: JudgedPr
 /** Returns how many instances of a service serve. Without a verdict, the number that is up comes closest. */
 export function servingCount({ verdict, instances_up }: Counted): number {
   return verdict ? servingOf(verdict) : instances_up;
+}
+
+/** Returns the total in a text such as "2 of 3": the usual number of instances, unless more are listed. */
+export function usualCount({ verdict, instances }: Pick<Judged, 'verdict'> & Pick<Problem, 'instances'>): number {
+  return Math.max(instances, verdict ? usualOf(verdict) : 0);
 }
 
 /** Returns how many of the serving instances have an alarm from callers. */

@@ -75,14 +75,19 @@ export function TextFilter({ title, value = '', onChange, isLowerCase }: TextFil
   );
 }
 
+interface TimeFilterProps extends Omit<TextFilterProps, 'isLowerCase'> {
+  /** If true, the value is the end of the minute that the field shows, so that a period includes that minute. */
+  readonly isEnd?: boolean;
+}
+
 /** Filters by a time. `value` is in the API's format, and the field shows it in the browser's time zone. */
-export function TimeFilter({ title, value = '', onChange }: Omit<TextFilterProps, 'isLowerCase'>) {
+export function TimeFilter({ title, value = '', onChange, isEnd }: TimeFilterProps) {
   const field = useRef<HTMLInputElement>(null);
-  const timeIn = (input: HTMLInputElement) => new Date(input.value).toJSON() ?? '';
+  const timeIn = (input: HTMLInputElement) => new Date(Date.parse(input.value) + (isEnd ? 60_000 : 0)).toJSON() ?? '';
   // Write to the field only if something else changed the filter. A write would clear a time that is half typed.
   useLayoutEffect(() => {
     if (!field.current || timeIn(field.current) === value) return;
-    const time = new Date(value);
+    const time = new Date(Date.parse(value) - (isEnd ? 1 : 0));
     field.current.value = new Date(+time - time.getTimezoneOffset() * 60_000).toJSON()?.slice(0, 16) ?? '';
   }, [value]);
   return (

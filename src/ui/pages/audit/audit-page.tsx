@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { AuditEntry, AuditPage } from '../../../shared/model/access/audit-service.ts';
-import { adminErrorText } from '../../access/admin-error.ts';
+import { type AdminFailure, adminFailureOf } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
@@ -12,7 +12,7 @@ import './audit.css';
 
 /** The page does not poll, because each read of the audit is itself an admin operation that the audit records. */
 const Audit: PageComponent = ({ query: { before } }) => {
-  const [shown, show] = useState<{ readonly page?: AuditPage; readonly error?: string } | null>(null);
+  const [shown, show] = useState<{ readonly page?: AuditPage; readonly error?: AdminFailure } | null>(null);
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
     let isWanted = true;
@@ -20,7 +20,7 @@ const Audit: PageComponent = ({ query: { before } }) => {
     void askMember<AuditPage>({ method: 'GET', path: '/v1/audit', query, returns: ['entries'] })
       .then(
         (page) => ({ page }),
-        (error) => ({ error: adminErrorText(error) }),
+        (error) => ({ error: adminFailureOf(error) }),
       )
       .then((result) => isWanted && show(result));
     return () => {
@@ -39,14 +39,16 @@ const Audit: PageComponent = ({ query: { before } }) => {
         <>
           <h1>The audit cannot be read.</h1>
           <p class="bad" role="alert">
-            {error}
+            {error?.text}
           </p>
         </>
       )}
       <p class="buttons">
-        <button type="button" class="action" onClick={() => setReloads(reloads + 1)}>
-          Refresh
-        </button>
+        {(page || error?.canRetry) && (
+          <button type="button" class="action" onClick={() => setReloads(reloads + 1)}>
+            Refresh
+          </button>
+        )}
         {before !== undefined && (
           <a class="action" href={linkTo('audit')}>
             Latest entries

@@ -84,7 +84,9 @@ const Cluster: PageComponent = ({ query }) => {
               // Members accept reads only from pages that current members served. To a page from a removed member, all
               // members seem to have failed.
               <OtherMembers members={status.members}>
-                If the member at this address was removed, continue at
+                {isLost.value && location.protocol === 'https:'
+                  ? 'Continue at'
+                  : 'If the member at this address was removed, continue at'}
               </OtherMembers>
             ) : (
               isWaiting(status) &&
@@ -147,8 +149,10 @@ function anyLeads({ members }: ClusterStatus): boolean {
 function Reconnect() {
   if (connection.value.needsLogin) return 'Reload this page to log in again. The members may be running.';
   // Reading `nowMs` renders this text again each second, so it changes when the network is back.
-  return nowMs.value && isOffline()
-    ? 'Connect this device to the network. The members may be running.'
+  if (nowMs.value && isOffline()) return 'Connect this device to the network. The members may be running.';
+  // A page cannot tell a refused certificate from a refused connection.
+  return location.protocol === 'https:'
+    ? "The other members may be running. Unless this browser trusts the cluster's CA, it reaches only the members whose certificate you have accepted."
     : 'Start the members, or restore the connection to them.';
 }
 

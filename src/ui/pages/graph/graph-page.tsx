@@ -288,9 +288,7 @@ interface OutageTextProps {
 }
 
 function OutageText({ outage: { name, dependents, dependencies }, isMissing, problem }: OutageTextProps) {
-  const title = isMissing ? (
-    <b>{name}</b>
-  ) : (
+  const title = (
     <a href={linkTo('services', name)}>
       <b>{name}</b>
     </a>

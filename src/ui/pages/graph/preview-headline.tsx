@@ -1,3 +1,4 @@
+import { formatList } from '../../../shared/base/text/formats.ts';
 import { baseOf } from '../../../shared/replicated/environment-names.ts';
 import type { GraphService } from '../../graph/shown-graph.ts';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
@@ -14,8 +15,17 @@ export function PreviewHeadline({ preview, shown }: PreviewHeadlineProps) {
   const all = [...shown.values()];
   const own = all.filter(({ isBorrowed, isAbsent }) => !isBorrowed && !isAbsent).length;
   const borrowed = all.filter(({ isBorrowed }) => isBorrowed).length;
+  const lost = [...shown].flatMap(([name, { isAbsent, isBorrowed, icon }]) =>
+    isAbsent && !isBorrowed && icon === 'down' ? name : [],
+  );
+  const headline =
+    lost.length > 0 ? (
+      <span class="bad">{`${formatList(lost, { most: 2 })} ${lost.length === 1 ? 'is' : 'are'} down in ${preview}.`}</span>
+    ) : (
+      `${preview} runs ${counted(own, 'service')}, and can borrow ${count(borrowed)}.`
+    );
   return (
-    <PageTitle showsAge headline={`${preview} runs ${counted(own, 'service')}, and can borrow ${count(borrowed)}.`}>
+    <PageTitle showsAge headline={headline}>
       Its base is {baseOf(preview)}. The names of <i class="soft">borrowed services</i> are in grey italics.{' '}
       <a class="action" href={linkTo('previews')}>
         All previews

@@ -1,6 +1,6 @@
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
-import { folderOf } from '../../consul/key-names.ts';
+import { folderOf, shownName } from '../../consul/key-names.ts';
 import { deleteTree, readTree } from '../../consul/keys.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
@@ -36,7 +36,7 @@ export function DeleteFolder({ folder, onClose }: DeleteFolderProps) {
     : `The keys cannot be counted. ${readFailureText(error)}`;
   return (
     <Confirmation
-      title={`Delete the folder ${folder}?`}
+      title={`Delete the folder ${shownName(folder)}?`}
       effects={[
         { text: amount, isWarning: true },
         { text: 'The registry keeps no earlier values, so you cannot undo this.' },

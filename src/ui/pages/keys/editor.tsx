@@ -1,8 +1,17 @@
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { maxValueBytes } from '../../../shared/replicated/keys/keys.ts';
 import { listablePrefix } from '../../consul/key-names.ts';
 import { readKey, writeKey } from '../../consul/keys.ts';
-import { type Format, isSameValue, plainText, toBytes, toEditable } from '../../consul/values.ts';
+import {
+  converted,
+  type EditableValue,
+  type Format,
+  isBase64,
+  isSameValue,
+  plainText,
+  toBytes,
+  toEditable,
+} from '../../consul/values.ts';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { count } from '../../parts/words.ts';
 import type { Draft } from './drafts.ts';
@@ -19,6 +28,7 @@ interface EditorProps {
 
 const shownAsBase64 =
   'The value is shown as base64, because a text field cannot keep binary data, mixed line endings or control characters.';
+const noText = 'A text field cannot keep this value. To replace it with a text, empty the field and choose Text.';
 const missingChoice = 'Choose Text or Base64, so that the registry stores what you mean.';
 
 /** Saves with compare-and-set. After a conflict, it keeps the user's text, and shows the stored value beside it. */
@@ -28,12 +38,12 @@ export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
   const [isSending, setSending] = useState(false);
   const [failure, setFailure] = useState<string | null>(null);
   // Many words are valid base64 too, so only the user can say what has been typed over a binary value.
-  const [hasChoice, setHasChoice] = useState(format !== 'base64');
-  const formats = useMemo(() => formatsFor(seen), [seen]);
-  const choose = (chosen: Format) => {
-    setHasChoice(true);
-    setFailure(null);
-    onChange({ ...draft, format: chosen });
+  const hasChoice = draft.hasChoice || format !== 'base64';
+  const choose = (isToBase64: boolean) => {
+    const chosen = withFormat(draft, isToBase64, hasChoice);
+    setFailure(chosen ? null : noText);
+    // A new draft renders the buttons again, which undoes a click that was refused.
+    onChange(chosen ? { ...draft, ...chosen, hasChoice: true } : { ...draft });
   };
   useLayoutEffect(() => form.current?.querySelector<HTMLElement>('input, textarea')?.focus(), []);
   // A conflict moves the focus into the text, so that pressing Enter again does not replace the stored value.
@@ -92,13 +102,13 @@ export function Editor({ draft, isNew = false, onChange, onEnd }: EditorProps) {
         </label>
         <fieldset class="buttons" disabled={isSending}>
           <legend class="spoken">Format of the value</legend>
-          {formats.map(([title, each]) => (
+          {['Text', 'Base64'].map((title) => (
             <label key={title}>
               <input
                 type="radio"
                 name="format"
-                checked={hasChoice && (each === 'base64') === (format === 'base64')}
-                onChange={() => choose(each)}
+                checked={hasChoice && (title === 'Base64') === (format === 'base64')}
+                onChange={() => choose(title === 'Base64')}
               />{' '}
               {title}
             </label>
@@ -147,13 +157,16 @@ function problemOf(draft: Draft, isNew: boolean): string | null {
   }
 }
 
-/** The choice Text keeps the line endings and the byte order mark of a stored text. */
-function formatsFor(seen: Draft['seen']): readonly (readonly [title: string, format: Format])[] {
-  const stored = seen ? toEditable(seen.value).format : plainText;
-  return [
-    ['Text', stored === 'base64' ? plainText : stored],
-    ['Base64', 'base64'],
-  ];
+/**
+ * Returns the draft's value after the user has chosen a format, or `null` if the value does not fit that format. The choice
+ * converts the value, unless it says what the user has typed.
+ */
+function withFormat(draft: Draft, isToBase64: boolean, hasChoice: boolean): EditableValue | null {
+  const { text, format, seen } = draft;
+  if (isToBase64 && format === 'base64') return { text, format };
+  const isTypedOver = !hasChoice && text !== (seen && toEditable(seen.value).text);
+  if (!isToBase64 && (isTypedOver || !isBase64(text))) return { text, format: plainText };
+  return converted(draft, isToBase64);
 }
 
 function formatText(format: Format): string {

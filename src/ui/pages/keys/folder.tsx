@@ -3,7 +3,8 @@ import { formatList } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey, mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
-import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
+import { shownName } from '../../consul/key-names.ts';
+import { mayCreateIn, readablePrefixes } from '../../consul/key-rights.ts';
 import { listFolder } from '../../consul/keys.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -22,6 +23,7 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
   const [isDeleting, setDeleting] = useState(false);
   // A key can have the name of its own folder.
   const isFolder = (name: string) => name.endsWith('/') && name !== folder;
+  const labelOf = (name: string) => shownName(name.slice(folder.length) || name);
   const folders = useMemo(() => names?.filter(isFolder) ?? [], [names]);
   const keys = useMemo(() => names?.filter((name) => !isFolder(name)) ?? [], [names]);
   const matches = useMemo(() => {
@@ -33,7 +35,6 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
   const page = Math.min(wantedPage, lastPage);
   const first = page * namesPerPage;
   const shown = matches.slice(first, first + namesPerPage);
-  const mayCreate = writablePrefixes(identity).some((each) => each.startsWith(folder) || folder.startsWith(each));
   const prefixes = readablePrefixes(identity).map((prefix) => `"${prefix}"`);
   return (
     <>
@@ -60,7 +61,7 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
         <button type="button" class="button" onClick={readAgain}>
           Refresh
         </button>
-        {mayCreate && (
+        {mayCreateIn(identity, folder) && (
           <a class="button" href={linkTo('keys', null, { folder, new: 'true' })}>
             New key
           </a>
@@ -77,7 +78,7 @@ export function Folder({ folder, identity }: { readonly folder: string; readonly
           {shown.map((name) => (
             <li key={name}>
               <a href={linkTo('keys', null, isFolder(name) ? { folder: name } : { key: name })}>
-                {isFolder(name) ? <b>{name.slice(folder.length)}</b> : name.slice(folder.length) || name}
+                {isFolder(name) ? <b>{labelOf(name)}</b> : labelOf(name)}
                 {name === folder && <span class="soft"> (a key with the name of this folder)</span>}
               </a>
             </li>
@@ -108,5 +109,5 @@ function summary(folder: string, folders: number, keys: number): string {
   const parts = [folders > 0 && counted(folders, 'folder'), keys > 0 && counted(keys, 'key')].filter(
     (part) => part !== false,
   );
-  return `${formatList(parts) || 'No keys'}${folder && ` in ${folder}`}`;
+  return `${formatList(parts) || 'No keys'}${folder && ` in ${shownName(folder)}`}`;
 }

@@ -3,7 +3,7 @@ import type { IdentityRecord } from '../../../shared/model/access/token-service.
 import { mayWriteKey } from '../../../shared/model/keys/key-rights.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { readFailureText } from '../../consul/ask-consul.ts';
-import { folderOf } from '../../consul/key-names.ts';
+import { folderOf, shownName } from '../../consul/key-names.ts';
 import { deleteKey, readKey, type StoredKey } from '../../consul/keys.ts';
 import { readSessions } from '../../consul/sessions.ts';
 import { useRead } from '../../consul/use-read.ts';
@@ -51,7 +51,7 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
   };
   return (
     <>
-      <PageTitle headline={name}>
+      <PageTitle headline={shownName(name)}>
         {described ? <Facts stored={described} /> : described === null && 'This key does not exist.'}
       </PageTitle>
       {draft ? (
@@ -94,7 +94,7 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
       )}
       {toDelete && (
         <Confirmation
-          title={`Delete ${name}?`}
+          title={`Delete ${shownName(name)}?`}
           effects={[{ text: 'The registry keeps no earlier values, so you cannot undo this.' }]}
           label="Delete"
           isDestructive

@@ -1,8 +1,8 @@
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
 import { session } from '../../access/session.ts';
-import { foldersOf } from '../../consul/key-names.ts';
-import { readablePrefixes } from '../../consul/key-rights.ts';
+import { foldersOf, shownName } from '../../consul/key-names.ts';
+import { mayCreateIn, readablePrefixes } from '../../consul/key-rights.ts';
 import { toEditable } from '../../consul/values.ts';
 import { hasLeader, state } from '../../live/freshness.ts';
 import { callerText, useIdentity } from '../../parts/actions/rights.ts';
@@ -36,9 +36,12 @@ const Keys: PageComponent = ({ query }) => {
       {state.value === 'live' && !hasLeader.value && (
         <p class="warn">The member has no leader, so this page can be out of date, and keys cannot be changed.</p>
       )}
+      {!key && query.new && !mayCreateIn(identity, folder) && (
+        <p class="warn">You may not create a key in this folder.</p>
+      )}
       {key ? (
         <KeyDetails key={key} name={key} identity={identity} />
-      ) : query.new ? (
+      ) : query.new && mayCreateIn(identity, folder) ? (
         <NewKey key={folder} folder={folder} />
       ) : (
         <Folder key={folder} folder={folder} identity={identity} />
@@ -67,7 +70,7 @@ function Path({ name }: { readonly name: string }) {
       </a>
       {folders.map((folder, i) => (
         <a key={folder} class="action" href={linkTo('keys', null, { folder })}>
-          <bdi>{folder.slice(folders[i - 1]?.length)}</bdi>
+          <bdi>{shownName(folder.slice(folders[i - 1]?.length))}</bdi>
         </a>
       ))}
     </nav>

@@ -2,7 +2,6 @@ import { useState } from 'preact/hooks';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { LocksPage } from '../../../shared/model/locks/lock-service.ts';
 import type { LockRecord } from '../../../shared/replicated/locks/locks.ts';
-import { chosenFilter, environment, inEnvironment } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -17,15 +16,10 @@ import './locks.css';
 
 /** Claims do not change the revision, so the page reads the locks again at this interval. */
 const locksEveryMs = 1_000;
-const linksEveryMs = 5_000;
-
-/** A row names this many of the waiting clients. */
-const shownWaiting = 3;
 
 const Locks: PageComponent = ({ query }) => {
   const { name, cursor } = query;
-  const { value: page, error } = useView('locks', [{ ...chosenFilter.value, name, cursor }], locksEveryMs);
-  const others = useOtherEnvironments(name);
+  const { value: page, error } = useView('locks', [{ name, cursor }], locksEveryMs);
   const identity = useIdentity();
   const [chosen, choose] = useState<LockRecord | null>(null);
   // If the rights are unknown, the button is offered, and the confirmation shows a refusal.
@@ -44,11 +38,6 @@ const Locks: PageComponent = ({ query }) => {
             All locks
           </a>
         )}
-        {[...others].map((other) => (
-          <a key={other} class="action" href={linkTo('locks', null, { name, environment: other })}>
-            Locks in {other}
-          </a>
-        ))}
         {page.next !== null && (
           <a class="action" href={linkTo('locks', null, { name, cursor: page.next })}>
             Next page
@@ -63,16 +52,10 @@ const Locks: PageComponent = ({ query }) => {
 
 export default Locks;
 
-/** Returns the other environments of the first locks. An environment that has only locks is not part of the top bar's choice. */
-function useOtherEnvironments(name: string | undefined): ReadonlySet<string> {
-  const { value: all } = useView('locks', [{ name }], linksEveryMs);
-  return new Set(all?.locks.flatMap((lock) => lock.environment ?? []).filter((each) => each !== environment.value));
-}
-
 function Headline({ page, query }: { readonly page: LocksPage; readonly query: PageRoute['query'] }) {
   const { total } = page;
   const subject = total === 0 ? 'No lock' : counted(total, 'lock');
-  const filters = `${query.name ? ` named ${query.name}` : ''}${inEnvironment.value}`;
+  const filters = query.name ? ` named ${query.name}` : '';
   return (
     <PageTitle showsAge headline={`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}>
       A lock is listed while a client holds it or waits for it, for example with{' '}
@@ -89,7 +72,7 @@ interface TableProps {
 
 function Table({ locks, mayRevoke, onRevoke }: TableProps) {
   const hasActions = locks.some(mayRevoke);
-  const hasEnvironments = new Set(locks.map(({ environment }) => environment)).size > 1;
+  const hasEnvironments = locks.some(({ environment }) => environment);
   return (
     <table aria-label="Locks">
       <thead>
@@ -115,7 +98,7 @@ function Table({ locks, mayRevoke, onRevoke }: TableProps) {
               <td class="text">
                 <b>{name}</b>
               </td>
-              {hasEnvironments && <td>{environment}</td>}
+              {hasEnvironments && <td>{environment ?? 'all'}</td>}
               <td class="text">
                 {holder ? <bdi>{holder.owner}</bdi> : <span class="warn">none in the pause after a restore</span>}
                 {holder?.revoked && <span class="warn"> (revoked)</span>}
@@ -129,8 +112,8 @@ function Table({ locks, mayRevoke, onRevoke }: TableProps) {
               <td class="text" data-label="waiting">
                 {count(waiting)}
                 <span class="soft">
-                  {next.slice(0, shownWaiting).map((owner, i) => [i > 0 ? ', ' : ': ', <bdi key={i}>{owner}</bdi>])}
-                  {waiting > shownWaiting && ` and ${count(waiting - shownWaiting)} more`}
+                  {next.map((owner, i) => [i > 0 ? ', ' : ': ', <bdi key={i}>{owner}</bdi>])}
+                  {waiting > next.length && ` and ${count(waiting - next.length)} more`}
                 </span>
               </td>
               {hasActions && (

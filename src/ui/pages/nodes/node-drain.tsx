@@ -11,7 +11,7 @@ import { Confirmation, ReasonField } from '../../parts/actions/confirmation.tsx'
 import { RefusedDrain, refusalText } from '../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { callerText, useIdentity } from '../../parts/actions/rights.ts';
-import { effectsOfNodeDrain, serviceNamesOf } from './node-effects.ts';
+import { effectsOfNodeDrain, reachOfChange, serviceNamesOf } from './node-effects.ts';
 import type { NodeProps } from './node-sections.tsx';
 
 /** The dialog predicts the effects of a drain if the node's services have at most this many instances together. */
@@ -41,6 +41,7 @@ export function NodeDrain({ node, instances }: NodeProps) {
       </p>
     );
   }
+  const allowed = instances.filter((each) => !obstacleOf(each));
   const Dialog = chosen === 'drain' ? DrainDialog : UndrainDialog;
   return (
     <div class="node-actions">
@@ -52,7 +53,7 @@ export function NodeDrain({ node, instances }: NodeProps) {
       >
         {draining ? 'Undrain' : 'Drain'} node
       </button>
-      {chosen && <Dialog node={node} instances={instances} onClose={() => choose(null)} />}
+      {chosen && <Dialog node={node} instances={allowed} onClose={() => choose(null)} />}
     </div>
   );
 }
@@ -67,6 +68,11 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
   const [force, setForce] = useState(false);
   const services = serviceNamesOf(instances);
   const { value: all } = useView('list', services.length > 0 ? [{ services, limit: maxInstances }] : null);
+  const effects = [
+    ...reachOfChange('drains', instances),
+    ...(all && all.total === all.instances.length ? effectsOfNodeDrain(name, all.instances) : []),
+    { text: 'The drain lasts until you undrain the node. It stops no program.' },
+  ];
   const explain = (error: unknown): string => {
     const shortfall = shortfallIn(error);
     if (shortfall) setRefusal(shortfall);
@@ -75,12 +81,7 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
   return (
     <Confirmation
       title={`Drain the node ${name}?`}
-      effects={[
-        ...(all && all.total === all.instances.length ? effectsOfNodeDrain(name, all.instances) : []),
-        {
-          text: 'This drains the services that are listed on this page, until you undrain the node. It stops no program.',
-        },
-      ]}
+      effects={all || services.length === 0 ? effects : null}
       label={force ? 'Force the drain' : 'Drain'}
       isDestructive={force}
       send={() => setMaintenance(name, { draining: true, ...(reason && { reason }), ...(force && { force }) })}
@@ -93,14 +94,14 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
   );
 }
 
-function UndrainDialog({ node: { name, maintenance }, onClose }: DialogProps) {
+function UndrainDialog({ node: { name, maintenance }, instances, onClose }: DialogProps) {
   const text = maintenance
     ? 'The node stays in the maintenance that its agent has begun. To end that, run "consul maint -disable" on the machine.'
     : 'Clients send requests to its healthy instances again. An instance that was drained separately stays drained.';
   return (
     <Confirmation
       title={`Undrain the node ${name}?`}
-      effects={[{ text, isWarning: maintenance }]}
+      effects={[...(maintenance ? [] : reachOfChange('undrains', instances)), { text, isWarning: maintenance }]}
       label="Undrain"
       isDestructive={false}
       send={() => setMaintenance(name, { draining: false })}

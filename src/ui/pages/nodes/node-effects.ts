@@ -1,17 +1,31 @@
+import { formatList } from '../../../shared/base/text/formats.ts';
 import { shortfallText } from '../../../shared/model/drains/refusal.ts';
-import { isServing } from '../../../shared/replicated/conditions.ts';
 import { environmentOf, shortfallOf } from '../../../shared/replicated/drains/guard.ts';
 import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { Environment, InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { Effect } from '../../parts/actions/confirmation.tsx';
 import { withLabels } from '../../parts/actions/labelled-shortfall.ts';
 import { counted } from '../../parts/words.ts';
-import { type Effect, whereOf } from '../service/actions/effects.ts';
+import { servingBeside, whereOf } from '../service/actions/effects.ts';
 
 /** A request names at most this many services, so that its URL passes a proxy. */
 const maxNames = 100;
 
 export function serviceNamesOf(instances: readonly InstanceRecord[]): readonly string[] {
   return [...new Set(instances.map(({ name }) => name))].slice(0, maxNames);
+}
+
+export function byEnvironment(instances: readonly InstanceRecord[]): (readonly [Environment, InstanceRecord[]])[] {
+  return [...Map.groupBy(instances, environmentOf)].sort(([one], [other]) => (one < other ? -1 : 1));
+}
+
+/** Names every environment that a change of the node reaches, with its first services. */
+export function reachOfChange(verb: 'drains' | 'undrains', instances: readonly InstanceRecord[]): readonly Effect[] {
+  const groups = byEnvironment(instances);
+  return groups.map(([environment, own]) => {
+    const names = [...new Set(own.map(({ name }) => name))];
+    return { text: `This ${verb} ${formatList(names, { most: 10 })} in ${environment}.`, isWarning: groups.length > 1 };
+  });
 }
 
 /**
@@ -45,7 +59,7 @@ function effectsOnService(node: string, all: readonly InstanceRecord[]): readonl
     ];
   }
   return leaving.map((instance) => {
-    const left = others.filter((each) => isServing(each) && environmentOf(each) === environmentOf(instance)).length;
+    const left = servingBeside(instance, others).length;
     const where = whereOf(instance, all);
     return left > 0
       ? { text: `${instance.name} keeps ${counted(left, 'serving instance')}${where}.` }

@@ -1,8 +1,8 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
 import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import { allEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import { inEnvironment, isChosen, useHistory, useOverview } from '../../live/environment.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
@@ -12,7 +12,7 @@ import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { PageComponent } from '../page.ts';
 import { NodeDrain } from './node-drain.tsx';
-import { NodeChecks, NodeServices, OtherEnvironments } from './node-sections.tsx';
+import { NodeChecks, NodeServices } from './node-sections.tsx';
 import { shownNodes } from './node-words.ts';
 import './nodes.css';
 
@@ -26,8 +26,8 @@ export default NodePage;
 function Node({ name }: { readonly name: string }) {
   const metadata = { [nodeKey]: name };
   const { value: hosted, error } = useView('list', [{ metadata, limit: maxInstances }]);
-  const { value: overview } = useOverview();
-  const history = useHistory({ metadata, grouped: true });
+  const { value: overview } = useView('overview', []);
+  const history = useView('history', [{ metadata, include_environment: allEnvironments, grouped: true }]);
   if (error) return <h1>{`Cannot show the node ${name}: ${error.message}`}</h1>;
   if (!hosted || !overview) return <Loading />;
   const [node] = shownNodes(hosted.instances, overview);
@@ -41,7 +41,7 @@ function Node({ name }: { readonly name: string }) {
     );
   }
   const instances = hosted.instances.filter((each) => !isNodeInstance(each));
-  const own = oneOfEachProcess(instances.filter((each) => isChosen(each.metadata)));
+  const own = oneOfEachProcess(instances);
   const drain = overview.drained_nodes?.find((each) => each.node === name);
   const facts = [
     node.address,
@@ -51,8 +51,7 @@ function Node({ name }: { readonly name: string }) {
   return (
     <div class="nodes">
       <PageTitle showsAge headline={verdictHeadline(`Node ${name}`, node)}>
-        {own.length > 0 &&
-          `${count(own.filter(isServing).length)} of ${counted(own.length, 'instance')}${inEnvironment.value} serving. `}
+        {own.length > 0 && `${count(own.filter(isServing).length)} of ${counted(own.length, 'instance')} serving. `}
         {node.problems.map((problem, i) => (
           <bdi key={i}>{`${capitalised(nodeProblemText(problem))}${nodeProblemAdvice(problem) || '.'} `}</bdi>
         ))}
@@ -63,7 +62,6 @@ function Node({ name }: { readonly name: string }) {
       <div class="columns">
         <div>
           <NodeServices node={node} instances={own} />
-          <OtherEnvironments node={node} instances={instances} />
           <NodeChecks node={node} />
         </div>
         <div>{changes}</div>

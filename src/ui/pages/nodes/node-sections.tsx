@@ -1,20 +1,19 @@
-import { punctuateList } from '../../../shared/base/text/formats.ts';
 import { isNotChecked, notChecked } from '../../../shared/model/checks/not-checked.ts';
 import { isPresumed } from '../../../shared/model/presumptions.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import type { CheckStatus } from '../../../shared/replicated/checks/checks.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
-import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
 import { agentCheckId } from '../../../shared/replicated/nodes/nodes.ts';
-import type { InstanceRecord } from '../../../shared/replicated/records.ts';
-import { inEnvironment, isChosen, useCatalog } from '../../live/environment.ts';
+import type { Environment, InstanceRecord } from '../../../shared/replicated/records.ts';
+import { hasChoice } from '../../live/environment.ts';
+import { useView } from '../../live/use-view.ts';
 import { CheckText } from '../../parts/checks.tsx';
 import { Icon, type IconName } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { shareText, shownCalls, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { Since } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
-import { serviceNamesOf } from './node-effects.ts';
+import { byEnvironment, serviceNamesOf } from './node-effects.ts';
 import type { NodeWithVerdict } from './node-words.ts';
 
 export interface NodeProps {
@@ -23,50 +22,44 @@ export interface NodeProps {
   readonly instances: readonly InstanceRecord[];
 }
 
-/** Shows each instance beside the verdict on its whole service, which tells a broken machine from a broken service. */
+/** A machine can serve several environments, so each of them gets a table. */
 export function NodeServices({ node, instances }: NodeProps) {
-  const { value: catalog } = useCatalog(instances.length > 0 ? { services: serviceNamesOf(instances) } : null);
+  if (instances.length === 0) return <p class="soft none">The node has no service.</p>;
+  return byEnvironment(instances).map(([environment, own]) => (
+    <ServicesIn key={environment} environment={environment} node={node} instances={own} />
+  ));
+}
+
+/** Shows each instance beside the verdict on its whole service, which tells a broken machine from a broken service. */
+function ServicesIn({ environment, node, instances }: NodeProps & { readonly environment: Environment }) {
+  const { value: catalog } = useView('catalog', [{ services: serviceNamesOf(instances), environment }]);
+  const title = hasChoice.value ? `Services in ${environment}` : 'Services';
   return (
     <section>
       <div class="heading">
-        <h2>Services</h2>
-        {instances.length === 0 && <span class="soft">The node has no service{inEnvironment.value}.</span>}
+        <h2>{title}</h2>
       </div>
-      {instances.length > 0 && (
-        <table aria-label="Services">
-          <thead>
-            <tr>
-              <th>Service</th>
-              <th>On this node</th>
-              <th class="number">Whole service</th>
-            </tr>
-          </thead>
-          <tbody>
-            {instances.map((instance) => (
-              <ServiceRow
-                key={`${instance.name}/${instance.id}`}
-                node={node}
-                instance={instance}
-                summary={catalog?.services.find(({ name }) => name === instance.name)}
-              />
-            ))}
-          </tbody>
-        </table>
-      )}
+      <table aria-label={title}>
+        <thead>
+          <tr>
+            <th>Service</th>
+            <th>On this node</th>
+            <th class="number">Whole service</th>
+          </tr>
+        </thead>
+        <tbody>
+          {instances.map((instance) => (
+            <ServiceRow
+              key={`${instance.name}/${instance.id}`}
+              node={node}
+              instance={instance}
+              summary={catalog?.services.find(({ name }) => name === instance.name)}
+            />
+          ))}
+        </tbody>
+      </table>
     </section>
   );
-}
-
-/** A machine can serve several environments, and its drain takes the instances of all of them out of traffic. */
-export function OtherEnvironments({ node, instances }: NodeProps) {
-  const others = new Set(instances.filter(({ metadata }) => !isChosen(metadata)).map(environmentOf));
-  if (others.size === 0) return null;
-  const links = [...others].sort().map((other) => (
-    <a key={other} href={linkTo('nodes', node.name, { environment: other })}>
-      {other}
-    </a>
-  ));
-  return <p class="links none">The node has instances in {punctuateList(links)} too.</p>;
 }
 
 interface ServiceRowProps {

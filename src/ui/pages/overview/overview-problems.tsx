@@ -11,7 +11,7 @@ import type { FailedRegion, Overview, Problem } from '../../../shared/model/over
 import type { ClusterStatus } from '../../../shared/model/service.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { nowMs } from '../../live/clock.ts';
-import { environment, isChosen } from '../../live/environment.ts';
+import { environment, into } from '../../live/environment.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
 import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
@@ -240,7 +240,7 @@ function Forgotten({ before }: { readonly before: string }) {
   return (
     <p class="warn links more">
       Failures before {clockTime(before)} can be missing here. Check that all your services are listed, or look at the{' '}
-      <a href={linkTo('timeline', null, { type: 'expired' })}>timeline</a> of a member that has run for longer.
+      <a href={linkTo('timeline', null, { failures: 'true' })}>timeline</a> of a member that has run for longer.
     </p>
   );
 }
@@ -251,7 +251,7 @@ function ProblemText({ problem, rows }: { readonly problem: Problem; readonly ro
   const { icon, text } = shownVerdict(verdict);
   const [isOpen, setOpen] = useState(false);
   // The instances and the changes of a borrowed service are in another environment.
-  const own = isChosen(verdict) ? {} : { environment: verdict.environment };
+  const own = into(verdict);
   return (
     <>
       <Icon name={icon} label={text} />

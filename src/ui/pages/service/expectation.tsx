@@ -2,13 +2,14 @@ import { useState } from 'preact/hooks';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
 import { movedCallersText } from '../../../shared/model/moved-callers.ts';
-import type { Verdict } from '../../../shared/model/verdict.ts';
+import { usualOf, type Verdict } from '../../../shared/model/verdict.ts';
+import { isPreview } from '../../../shared/replicated/environment-names.ts';
 import { membersService } from '../../../shared/replicated/members-service.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useView } from '../../live/use-view.ts';
-import { Confirmation } from '../../parts/actions/confirmation.tsx';
+import { Confirmation, type Effect } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { useIdentity } from '../../parts/actions/rights.ts';
 import { reportText } from '../../parts/report-text.tsx';
@@ -17,10 +18,17 @@ import { counted } from '../../parts/words.ts';
 interface ExpectationProps {
   readonly name: string;
   readonly verdict: Verdict;
+  readonly facts: readonly ServiceFact[];
+  /** Whether the service has an instance in the environment of the verdict. */
+  readonly isListed: boolean;
+}
+
+interface DialogProps extends Pick<ExpectationProps, 'name' | 'verdict'> {
+  readonly onClose: () => void;
 }
 
 /** Offers `expect` to those who may run it, with the registry's advice to do so if there is any. */
-export function Expectation({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
+export function Expectation({ name, verdict, facts, isListed }: ExpectationProps) {
   const identity = useIdentity();
   const [isOpen, setOpen] = useState(false);
   const { environment = assumedEnvironment } = verdict;
@@ -28,44 +36,58 @@ export function Expectation({ name, verdict, facts }: ExpectationProps & { reado
   const advice = facts.find(({ kind }) => kind === 'advice');
   // The registry itself knows how many members and nodes there should be.
   if (name === membersService || standsForNodes(name)) return null;
+  // A preview has no expected number. It can only release the name that it keeps after a crash.
+  const isOffered = !isPreview(environment) || (verdict.state === 'down' && !isListed);
+  const Dialog = isPreview(environment) ? ReleaseDialog : ExpectDialog;
   return (
     <>
       <p class="expectation">
         {advice && <span class="soft">{reportText(advice)}</span>}
-        {mayWrite && (
+        {mayWrite && isOffered && (
           <button type="button" class="button" aria-haspopup="dialog" onClick={() => setOpen(true)}>
-            Set expected number
+            {isPreview(environment) ? 'Release the name' : 'Set expected number'}
           </button>
         )}
       </p>
-      {isOpen && <ExpectDialog name={name} verdict={verdict} onClose={() => setOpen(false)} />}
+      {isOpen && <Dialog name={name} verdict={verdict} onClose={() => setOpen(false)} />}
     </>
   );
 }
 
-function ExpectDialog({ name, verdict, onClose }: ExpectationProps & { readonly onClose: () => void }) {
-  const { serving, environment = assumedEnvironment } = verdict;
-  const [typed, setTyped] = useState(String(serving));
-  const count = typed === '' ? serving : Number(typed);
+const changesNoInstance: Effect = { text: 'No instance is started or stopped.' };
+
+/** Returns the warning about the callers that the number 0 moves, or `null` until the instances have arrived. */
+function useMovedCallers(name: string, environment: Environment): readonly Effect[] | null {
   const { value: records } = useView('getInstances', [name, {}]);
-  const moved = count === 0 && movedCallersText(records ?? [], environment);
-  const effect =
-    count > serving
-      ? `The registry waits ten minutes for ${counted(count - serving, 'more instance')}. Failed instances keep their alarm.`
-      : 'The registry stops reporting the instances that are gone.';
+  const text = records && movedCallersText(records, environment);
+  return records && (text ? [{ text, isWarning: true }] : []);
+}
+
+function setExpectation(name: string, environment: Environment, count: number): Promise<unknown> {
+  return askMember({
+    method: 'PUT',
+    path: `/v1/expectations/${name}`,
+    body: { count, environment },
+    returns: ['count'],
+  });
+}
+
+function ExpectDialog({ name, verdict, onClose }: DialogProps) {
+  const { serving, environment = assumedEnvironment } = verdict;
+  const [entered, setTyped] = useState<string | null>(null);
+  // The number 0 retires the service, so the user must type it.
+  const typed = entered ?? String(usualOf(verdict) || '');
+  const count = typed === '' ? null : Number(typed);
+  const moved = useMovedCallers(name, environment);
+  const effects = count === null ? [] : [{ text: effectOf(count, serving) }];
+  const amount = count === null ? 'how many instances' : counted(count, 'instance');
   return (
     <Confirmation
-      title={`${count === 0 ? 'Retire' : `Expect ${counted(count, 'instance')} of`} ${name} in ${environment}?`}
-      effects={[
-        { text: effect },
-        ...(moved ? [{ text: moved, isWarning: true as const }] : []),
-        { text: 'No instance is started or stopped.' },
-      ]}
+      title={`${count === 0 ? 'Retire' : `Expect ${amount} of`} ${name} in ${environment}?`}
+      effects={count === 0 ? moved && [...effects, ...moved, changesNoInstance] : [...effects, changesNoInstance]}
       label={count === 0 ? 'Retire' : 'Set number'}
       isDestructive={count === 0}
-      send={() =>
-        askMember({ method: 'PUT', path: `/v1/expectations/${name}`, body: { count, environment }, returns: ['count'] })
-      }
+      send={() => setExpectation(name, environment, Number(typed))}
       explain={(error) => failureText(error, 'service')}
       onClose={onClose}
     >
@@ -80,5 +102,27 @@ function ExpectDialog({ name, verdict, onClose }: ExpectationProps & { readonly 
         />
       </label>
     </Confirmation>
+  );
+}
+
+function effectOf(count: number, serving: number): string {
+  return count > serving
+    ? `The registry waits ten minutes for ${counted(count - serving, 'more instance')}. Failed instances keep their alarm.`
+    : 'The registry stops reporting the instances that are gone.';
+}
+
+function ReleaseDialog({ name, verdict: { environment = assumedEnvironment }, onClose }: DialogProps) {
+  const moved = useMovedCallers(name, environment);
+  const effect = { text: `${environment} no longer counts as having ${name}.` };
+  return (
+    <Confirmation
+      title={`Release the name ${name} in ${environment}?`}
+      effects={moved && [effect, ...moved, changesNoInstance]}
+      label="Release"
+      isDestructive
+      send={() => setExpectation(name, environment, 0)}
+      explain={(error) => failureText(error, 'service')}
+      onClose={onClose}
+    />
   );
 }

@@ -3,11 +3,11 @@ import type { DependencyGraph } from '../../../shared/model/dependencies.ts';
 import { belowMinimumText } from '../../../shared/model/drains/minimum-texts.ts';
 import type { Problem } from '../../../shared/model/overview.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
-import { countClause, presumedOf, usualOf } from '../../../shared/model/verdict.ts';
+import { countClause, presumedOf } from '../../../shared/model/verdict.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { inEnvironment } from '../../live/environment.ts';
 import { PageTitle, verdictHeadline } from '../../parts/frame/page-title.tsx';
-import { servingCount, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
+import { servingCount, shownVerdict, usualCount, verdictOfService } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
 
 interface HeadlineProps {
@@ -46,7 +46,7 @@ function countsOf(summary: ServiceSummary): string {
   const serving = servingCount(summary);
   if (serving === 0 && unknown > 0 && unhealthy === 0)
     return `${count(unknown)} of ${counted(instances, 'instance')} ${unknown === 1 ? 'is' : 'are'} unknown`;
-  const usual = Math.max(instances, verdict ? usualOf(verdict) : 0);
+  const usual = usualCount(summary);
   return countClause({
     serving,
     served_before: usual > serving ? usual : undefined,

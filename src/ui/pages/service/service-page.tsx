@@ -1,6 +1,5 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { Explanation } from '../../../shared/model/causes/explanation.ts';
 import { noneDeclared } from '../../../shared/model/checks/not-checked.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../shared/model/dependencies.ts';
 import { minUpProblem } from '../../../shared/model/drains/minimum-texts.ts';
@@ -41,6 +40,7 @@ import { Facts } from './metadata-line.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
 import { ServingChart } from './serving-chart.tsx';
+import type { WhyProps } from './why.tsx';
 import './service.css';
 
 const ActionDialog = onDemand(
@@ -103,12 +103,13 @@ function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
-  const why = explanation && <Findings explanation={explanation} hasProblem={problem !== undefined} />;
+  const why = explanation && <Findings explanation={explanation} problem={problem} />;
   const expectation = explanation?.verdict && !isFromElsewhere(explanation.verdict, environment.value) && (
     <Expectation
       name={name}
       verdict={{ ...explanation.verdict, environment: environment.value }}
       facts={explanation.current_facts ?? []}
+      isListed={summary !== undefined}
     />
   );
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
@@ -183,10 +184,10 @@ function Service({ name, query }: ServiceProps) {
   );
 }
 
-function Findings({ explanation, hasProblem }: { readonly explanation: Explanation; readonly hasProblem: boolean }) {
+function Findings({ explanation, problem }: WhyProps) {
   const { current_facts: facts, began_at, ended_at, cause } = explanation;
-  const hasFindings = hasProblem || facts || began_at || ended_at || cause;
-  return hasFindings ? <Why explanation={explanation} hasProblem={hasProblem} /> : null;
+  const hasFindings = problem || facts || began_at || ended_at || cause;
+  return hasFindings ? <Why explanation={explanation} problem={problem} /> : null;
 }
 
 function noChanges({ changes, searched_back_to }: HistoryPage) {

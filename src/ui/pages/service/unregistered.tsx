@@ -51,11 +51,18 @@ export function Unregistered({ name, problem, explanation, history }: Unregister
         {verdict.served_before && ` ${capitalised(countClause(verdict))}.`}
         {dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
       </PageTitle>
-      {hasChoice.value && <Elsewhere name={name} />}
+      {lender && problem ? (
+        <p class="links">
+          Repair it in <a href={linkTo('services', name, { environment: lender })}>{lender}</a>.
+        </p>
+      ) : (
+        hasChoice.value && <Elsewhere name={name} />
+      )}
       {/* The facts omit the region of the last instance, because the other instances may have been in other
           regions. */}
       {last && <Facts instances={[{ ...last.record, metadata: { ...last.record.metadata, region: '' } }]} />}
-      {history && (
+      {/* The history is that of the chosen environment, which says nothing about the instances of a lender. */}
+      {history && (last || !lender) && (
         <p class="soft">
           {last ? (
             <>

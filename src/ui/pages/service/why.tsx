@@ -1,5 +1,6 @@
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { type Explanation, listRows } from '../../../shared/model/causes/explanation.ts';
+import type { Problem } from '../../../shared/model/overview.ts';
 import { reportText } from '../../parts/report-text.tsx';
 import { Links } from '../../parts/short-name.tsx';
 import { shownVerdict } from '../../parts/shown-verdict.ts';
@@ -12,28 +13,30 @@ const recentSeconds = 24 * 3_600;
 
 const shownAffected = 12;
 
-interface WhyProps {
+export interface WhyProps {
   readonly explanation: Explanation;
-  readonly hasProblem: boolean;
+  readonly problem: Problem | undefined;
 }
 
 /** Shows the current facts about a service and its recent outage, as `chora-manifest why` does. */
-export function Why({ explanation, hasProblem }: WhyProps) {
+export function Why({ explanation, problem }: WhyProps) {
   const { began_at, ended_at, cause, verdict, current_facts, affected, statements, changes } = explanation;
   // The page shows the verdict and the advice in other places.
   const lines = statements?.filter(({ kind }) => kind !== 'verdict' && kind !== 'advice') ?? [];
   // An outage has no start if it began before the history.
-  const lasts = hasProblem || Boolean(!ended_at && (began_at || cause));
+  const lasts = problem !== undefined || Boolean(!ended_at && (began_at || cause));
   const isRecent = ended_at !== undefined && secondsSince(ended_at) < recentSeconds;
   if (lines.length === 0 || !(lasts || isRecent || current_facts || (changes && !ended_at))) return null;
+  // An explanation begins with the first failure of a crash loop, but the heading dates the problem as the overview does.
+  const since = problem?.since ?? (lasts && !ended_at ? began_at : undefined);
   const isBad = verdict && shownVerdict(verdict).colour === 'bad';
   return (
     <section class={`why links ${lasts ? 'lasting' : ''} ${isBad ? 'severe' : ''}`}>
       <h2>
         {lasts ? 'Why' : isRecent ? 'Last outage' : 'Notes'}
-        {lasts && began_at && !ended_at && (
-          <time class="soft" dateTime={began_at} title={exactTime(began_at)}>
-            {` · since ${clockTime(began_at)}`}
+        {since && (
+          <time class="soft" dateTime={since} title={exactTime(since)}>
+            {` · since ${clockTime(since)}`}
           </time>
         )}
       </h2>

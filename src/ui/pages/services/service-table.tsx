@@ -18,6 +18,7 @@ import {
   shownVerdict,
   unalarmedCount,
   upCount,
+  usualCount,
   verdictOfService,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
@@ -38,7 +39,7 @@ interface Column {
   readonly title: string;
   readonly explanation?: string;
   /** Returns the value by which this column sorts the services. */
-  readonly key: (service: ServiceSummary, removed: number) => string | number;
+  readonly key: (service: ServiceSummary) => string | number;
   readonly class?: string;
   /** If this is set, the first click on the column's title sorts in descending order. */
   readonly isDescendingFirst?: true;
@@ -63,8 +64,8 @@ const columns: Readonly<Record<string, Column>> = {
     class: 'number',
     // Services that partly serve sort by their share, which is below 1. Services with instances that serve but have not
     // reported since a restart follow. Fully healthy services come last, by their number of instances.
-    key: (service, removed) => {
-      const [serving, all] = [unalarmedCount(service), service.instances + removed];
+    key: (service) => {
+      const [serving, all] = [unalarmedCount(service), usualCount(service)];
       if (serving !== all) return serving / all;
       return service.instances_unknown > 0 ? 1 : 1 + all;
     },
@@ -191,17 +192,12 @@ function orderOf(sort = 'name') {
   return Object.hasOwn(columns, name) ? { name, isDescending } : { name: 'name', isDescending: false };
 }
 
-function inOrder(
-  services: readonly ServiceSummary[],
-  problems: TableProps['problems'],
-  sort: string | undefined,
-): readonly ServiceSummary[] {
+function inOrder(services: readonly ServiceSummary[], sort: string | undefined): readonly ServiceSummary[] {
   const { name, isDescending } = orderOf(sort);
   const key = columns[name]?.key;
   if (!key || (name === 'name' && !isDescending)) return services;
-  const keyOf = (service: ServiceSummary) => key(service, problems.get(service.name)?.instances_expired ?? 0);
-  const ranks = ranksOf(services.map(keyOf));
-  const rankOf = (service: ServiceSummary) => ranks.get(keyOf(service)) ?? 0;
+  const ranks = ranksOf(services.map(key));
+  const rankOf = (service: ServiceSummary) => ranks.get(key(service)) ?? 0;
   return services.toSorted((one, other) => (isDescending ? rankOf(other) - rankOf(one) : rankOf(one) - rankOf(other)));
 }
 
@@ -246,7 +242,7 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
   const byName = useNaturalOrder(services, ({ name }) => name);
   const sorted = useMemo<readonly Row[]>(() => {
     const registered = byName.map((service) => withLostDependents(service, problems.get(service.name)));
-    const all = [...gone, ...inOrder(registered, problems, query.sort)];
+    const all = [...gone, ...inOrder(registered, query.sort)];
     return orderOf(query.sort).name === 'name' ? withOutagesFirst(all, problems) : all;
   }, [gone, byName, problems, query.sort]);
   const [rows, events, removed] = useHeldOrder(sorted, nameOf, shown);
@@ -333,7 +329,7 @@ interface ServiceCellsProps {
 
 /** Renders the cells of a service. They are memoised, so an unchanged service is not rendered again. */
 function ServiceCells({ service, maxStrokes, problem }: ServiceCellsProps) {
-  const removed = problem?.instances_expired ?? 0;
+  const removed = usualCount(service) - service.instances;
   const { icon, text, colour } = shownVerdict(verdictOfService(service, problem));
   const serving = servingCount(service);
   const failing = failingCount(service);

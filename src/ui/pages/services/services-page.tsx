@@ -1,10 +1,12 @@
 import { useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../shared/model/overview.ts';
+import { maxLimit } from '../../../shared/model/queries/query-parameters.ts';
+import type { WatchedRecord } from '../../../shared/model/results.ts';
 import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import type { CatalogQuery } from '../../../shared/replicated/queries/catalog-queries.ts';
 import type { QueryableStatus } from '../../../shared/replicated/records.ts';
-import { environment, hasChoice, inEnvironment, useCatalog, useOverview } from '../../live/environment.ts';
+import { environment, hasChoice, inEnvironment, useCatalog, useHistory, useOverview } from '../../live/environment.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
@@ -54,18 +56,19 @@ function problemsWith(status: string | undefined, problems: readonly Problem[]):
   return status === 'down' ? problems.filter(({ verdict }) => verdict.state === 'down') : problems;
 }
 
-function queryFor(
-  { name, status, tag, interface: type, owner, version, region, datacenter }: Query,
-  problems: readonly Problem[],
-): CatalogQuery {
+/** Returns the filters that test the fields of an instance. */
+function conditionsOf({ tag, interface: type, owner, version, region }: Query) {
+  const metadata = owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined;
+  return { tags: tag?.split(','), interface: type, version, metadata };
+}
+
+function queryFor(query: Query, problems: readonly Problem[]): CatalogQuery {
+  const { name, status, datacenter } = query;
   return {
     limit,
     datacenter,
     name,
-    tags: tag?.split(','),
-    interface: type,
-    version,
-    metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
+    ...conditionsOf(query),
     ...(selectsProblems(status)
       ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
       : { status: status as QueryableStatus | undefined }),
@@ -102,18 +105,44 @@ function requestFor(query: Query, problems: readonly Problem[], total: number): 
   return withParameters('/v1/catalog');
 }
 
-/** Finds the services that need attention and that the catalog does not list, because they have no instance here. */
+/** Returns the removed instances of some services that meet the conditions. */
+function useRemoved(
+  problems: readonly Problem[],
+  conditions?: ReturnType<typeof conditionsOf>,
+): readonly WatchedRecord[] {
+  const services = problems.slice(0, maxNamed).map(({ service }) => service);
+  const query = {
+    ...conditions,
+    services,
+    types: ['deregistered', 'expired'],
+    grouped: true,
+    limit: maxLimit,
+  } as const;
+  const { value } = useHistory(services.length > 0 ? query : null);
+  return useMemo(() => value?.changes.map(({ record }) => record) ?? [], [value]);
+}
+
+/**
+ * Finds the services that need attention and that the catalog does not list, because they have no instance here. The
+ * filters test their removed instances, so that a team finds its services that are completely down.
+ * @returns also the number of such services that the filters cannot test, and all their removed instances
+ */
 function useGoneServices(query: Query, problems: readonly Problem[]) {
+  const unlisted = useMemo(() => problems.filter((problem) => isUnlisted(problem, environment.value)), [problems]);
+  const conditions = conditionsOf(query);
+  const hasConditions = Object.values(conditions).some(Boolean);
+  const removed = useRemoved(unlisted);
+  const matching = useRemoved(hasConditions ? unlisted : [], conditions);
   return useMemo(() => {
-    const unlisted = problems.filter(
-      (problem) => problem.service.startsWith(query.name ?? '') && isUnlisted(problem, environment.value),
-    );
-    if (query.status && !selectsProblems(query.status)) return { gone: [], mayMatch: 0 };
-    // Only the names and the verdicts of these services are known, so the other filters cannot test them. Without a
-    // notice, a team that filters by owner would miss its services that are completely down.
-    const isTestable = filters.every((filter) => !query[filter] || filter === 'name' || filter === 'status');
-    return isTestable ? { gone: unlisted, mayMatch: 0 } : { gone: [], mayMatch: unlisted.length };
-  }, [problems, query]);
+    const isWanted = !query.status || selectsProblems(query.status);
+    const named = isWanted ? unlisted.filter(({ service }) => service.startsWith(query.name ?? '')) : [];
+    if (!hasConditions) return { gone: named, mayMatch: 0, removed };
+    const among = (records: readonly WatchedRecord[]) => {
+      const names = new Set(records.map(({ name }) => name));
+      return named.filter(({ service }) => names.has(service));
+    };
+    return { gone: among(matching), mayMatch: named.length - among(removed).length, removed };
+  }, [unlisted, removed, matching, hasConditions, query.name, query.status]);
 }
 
 export default function ServicesPage({ query }: { readonly query: Query }) {
@@ -138,7 +167,7 @@ export default function ServicesPage({ query }: { readonly query: Query }) {
     [found, isOnlyProblems && problemOf],
   );
   const isFiltered = filters.some((filter) => query[filter]);
-  const { gone, mayMatch } = useGoneServices(query, problems);
+  const { gone, mayMatch, removed } = useGoneServices(asked, problems);
   if (!overview || !all) return <Loading />;
   if (all.total === 0 && overview.problems_total === 0 && peers.length === 0) {
     return (
@@ -158,7 +187,7 @@ export default function ServicesPage({ query }: { readonly query: Query }) {
     <>
       <Headline overview={overview} />
       <Tools request={request} ignored={unknownParameters(query, [...filters, 'sort'])}>
-        <Filters query={query} all={all.services} />
+        <Filters query={query} all={all.services} removed={removed} />
         {isFiltered && !error && (
           <span class="soft" role="status">
             {found && isCurrent ? countMatches(found.total) : '…'}
@@ -217,7 +246,8 @@ function FilterNotes({ query, isPeer, mayMatch }: FilterNotesProps) {
       {isPeer && <p class="soft">These are the copies of the services in the peer region {query.datacenter}.</p>}
       {(query.version || query.region) && (
         <p class="soft">
-          Only registered instances match a version or region. Each row counts all instances of its service.
+          While a service has instances, only those match a version or region. Each row counts all instances of its
+          service.
         </p>
       )}
       {mayMatch > 0 && (
@@ -257,21 +287,29 @@ interface FiltersProps {
   readonly query: Query;
   /** The filters offer the tags, interfaces, owners and versions of these services. */
   readonly all: readonly ServiceSummary[];
+  /** The filters also offer the owners and tags of these instances, whose services have none left. */
+  readonly removed: readonly WatchedRecord[];
 }
 
-function Filters({ query, all }: FiltersProps) {
+function Filters({ query, all, removed }: FiltersProps) {
   const choices = useMemo(() => {
-    const valuesOf = (list: (service: ServiceSummary) => readonly string[]) =>
-      [...new Set(all.flatMap(list))].sort(compareNaturally);
+    const valuesOf = (list: (service: ServiceSummary) => readonly string[], more: readonly string[] = []) =>
+      [...new Set([...all.flatMap(list), ...more])].sort(compareNaturally);
     return {
-      tag: valuesOf(({ tags }) => tags),
+      tag: valuesOf(
+        ({ tags }) => tags,
+        removed.flatMap(({ metadata }) => metadata.tags ?? []),
+      ),
       interface: valuesOf(({ interfaces }) => interfaces),
-      owner: valuesOf(({ owners }) => owners),
+      owner: valuesOf(
+        ({ owners }) => owners,
+        removed.flatMap(({ metadata }) => metadata.owner ?? []),
+      ),
       version: valuesOf(({ versions }) => versions.filter(statedVersion))
         .reverse()
         .slice(0, maxVersions),
     };
-  }, [all]);
+  }, [all, removed]);
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('services', null, { ...query, [filter]: value }));
   };

@@ -11,6 +11,7 @@ const filters = [
   'service',
   'instance_id',
   'type',
+  'failures',
   'status',
   'owner',
   'region',
@@ -24,12 +25,13 @@ export function filtersOf(query: Query): Query {
 }
 
 export function historyFilter(query: Query): HistoryQuery {
-  const { name, service, instance_id, type, status, owner, region, tag, since, until } = query;
+  const { name, service, instance_id, type, failures, status, owner, region, tag, since, until } = query;
   return {
     name,
     services: service ? [service] : undefined,
     instance_id,
     types: type ? [type as ChangeType] : undefined,
+    failures: failures === 'true' || undefined,
     status: status as QueryableStatus | undefined,
     metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
     tags: tag ? [tag] : undefined,
@@ -38,12 +40,14 @@ export function historyFilter(query: Query): HistoryQuery {
   };
 }
 
+/** The first option stands for a filter of its own, because failures have several types. */
 const types = [
+  ['failures', 'Failed or crashed'],
   ['registered', 'Registered'],
   ['updated', 'Updated'],
   ['status', 'Status changed'],
   ['deregistered', 'Deregistered'],
-  ['expired', 'Removed after a failure'],
+  ['expired', 'Expired'],
 ] as const;
 
 const statuses = [
@@ -68,16 +72,22 @@ export function Filters({ query, revision }: FiltersProps) {
   const changeName = (name: string) => {
     replaceRoute(linkTo('timeline', revision, { ...used, service: '', instance_id: '', name }));
   };
-  const select = (filter: (typeof filters)[number], title: string, options: readonly (readonly [string, string])[]) => (
-    <Dropdown title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />
-  );
+  const changeType = (type: string) => {
+    const chosen = type === 'failures' ? { type: '', failures: 'true' } : { type, failures: '' };
+    replaceRoute(linkTo('timeline', revision, { ...used, ...chosen }));
+  };
   return (
     <>
       <NameFilter value={query.name} onChange={changeName} />
-      {select('type', 'Change', types)}
-      {select('status', 'Status', statuses)}
+      <Dropdown
+        title="Change"
+        value={query.failures === 'true' ? 'failures' : query.type}
+        options={types}
+        onChoose={changeType}
+      />
+      <Dropdown title="Status" value={query.status} options={statuses} onChoose={(value) => change('status', value)} />
       <TimeFilter title="From" value={query.since} onChange={(time) => change('since', time)} />
-      <TimeFilter title="Until" value={query.until} onChange={(time) => change('until', time)} />
+      <TimeFilter title="Until" isEnd value={query.until} onChange={(time) => change('until', time)} />
       {Object.keys(used).length > 0 && (
         <a class="action" href={linkTo('timeline', revision)}>
           Show all

@@ -93,8 +93,8 @@ function Latest({ query }: { readonly query: Query }) {
 }
 
 /** The registry's own events can explain the changes of any service, but they match no filter for a type or a status. */
-function eventsFor({ type, status }: Query): Pick<HistoryQuery, 'cluster_events'> {
-  return type || status ? {} : { cluster_events: true };
+function eventsFor({ type, failures, status }: Query): Pick<HistoryQuery, 'cluster_events'> {
+  return type || failures || status ? {} : { cluster_events: true };
 }
 
 function hasTimes({ since, until }: Query): boolean {

@@ -2,11 +2,33 @@ import { useState } from 'preact/hooks';
 import { errorText } from '../../../shared/base/text/error-text.ts';
 import type { CreatedToken } from '../../../shared/model/access/token-service.ts';
 import type { TokenRequest } from '../../../shared/replicated/access/tokens.ts';
+import { RegistryError } from '../../../shared/replicated/errors.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { counted } from '../../parts/words.ts';
 
 const validDays = [1, 7, 30, 90, 365];
+
+/** The first words of the label of each field that a user types, by the name of that field in the API. */
+const titles: Readonly<Record<string, string>> = {
+  name: 'Name',
+  write: 'Services',
+  sources: 'Sources',
+  read_services: 'Readable services',
+  environments: 'Environments',
+  node: 'Node',
+  read_keys: 'Prefixes to read',
+  write_keys: 'Prefixes to write',
+};
+
+/** Puts the labels of the form in place of the API's names, such as `environments.0`. */
+function refusalText(error: unknown): string {
+  const field = (error instanceof RegistryError && error.field) || '';
+  const [name = ''] = field.split('.');
+  if (!Object.hasOwn(titles, name)) return errorText(error);
+  const text = errorText(error);
+  return text.startsWith(field) ? `The field "${titles[name]}"${text.slice(field.length)}` : text;
+}
 
 /**
  * Shows the form for a new token. After the token is created, it shows the secret until the user dismisses it or
@@ -78,11 +100,13 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
       admin: right === 'admin',
       valid_seconds: Number(text('days')) * 86_400 || undefined,
     };
+    if (keys === 'some' && !body.read_keys && !body.write_keys)
+      return setError('Enter a prefix to read or to write, or choose "No keys".');
     setError(null);
     setBusy(true);
     await askMember<CreatedToken>({ method: 'POST', path: '/v1/tokens', body, returns: ['token'] }).then(
       onCreated,
-      (thrown) => setError(errorText(thrown)),
+      (thrown) => setError(refusalText(thrown)),
     );
     setBusy(false);
     onChange();
@@ -113,7 +137,7 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
           </label>
         </>
       )}
-      {right !== 'admin' && <Limits />}
+      {right !== 'admin' && <Limits mayWrite={right === 'write'} />}
       {right !== 'admin' && (
         <label class="field">
           Keys
@@ -168,7 +192,7 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
   );
 }
 
-function Limits() {
+function Limits({ mayWrite }: { readonly mayWrite: boolean }) {
   return (
     <>
       <label class="field">
@@ -176,7 +200,7 @@ function Limits() {
         <input name="read_services" placeholder="billing, shared-*" autocapitalize="none" />
       </label>
       <label class="field">
-        Environments (empty for all)
+        Environments of {mayWrite && 'its writes and of '}the readable services above (empty for all)
         <input name="environments" placeholder="staging, development" autocapitalize="none" />
       </label>
       <label class="field">

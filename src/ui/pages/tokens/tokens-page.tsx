@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../shared/model/access/token-service.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
-import { adminErrorText } from '../../access/admin-error.ts';
+import { type AdminFailure, adminFailureOf } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -21,7 +21,7 @@ const shownChanges = 20;
 interface Shown {
   readonly tokens?: readonly TokenRecord[];
   readonly changes?: readonly TokenChangeRecord[];
-  readonly error?: string;
+  readonly error?: AdminFailure;
 }
 
 /** Polls the tokens and their changes. @returns the data, and a function that reads it again at once */
@@ -44,7 +44,7 @@ function useTokens(): readonly [Shown, () => void] {
           pauseMs = readEveryMs;
         }
       } catch (error) {
-        if (isWanted) show({ error: adminErrorText(error) });
+        if (isWanted) show({ error: adminFailureOf(error) });
         if (error instanceof RegistryError && !error.retryable) return;
       }
       if (isWanted) timer = setTimeout(read, pauseMs);
@@ -73,9 +73,9 @@ export default function Tokens() {
     <div class="tokens">
       <h1>{tokens ? counted(tokens.length, 'token') : 'The tokens cannot be read.'}</h1>
       <p class="bad" role="alert">
-        {error ?? failure}
+        {error?.text ?? failure}
       </p>
-      {error && (
+      {error?.canRetry && (
         <button type="button" class="action" onClick={readAgain}>
           Refresh
         </button>

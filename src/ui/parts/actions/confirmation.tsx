@@ -2,9 +2,19 @@ import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import './confirmation.css';
 
+/** One sentence about what an action will do. */
+export interface Effect {
+  readonly text: string;
+  /** This is true if the action can harm callers, or reaches further than the user may expect. */
+  readonly isWarning?: boolean;
+}
+
+const unknownEffects: readonly Effect[] = [{ text: 'The page is waiting for the data that decides the effects.' }];
+
 interface ConfirmationProps {
   readonly title: string;
-  readonly effects: readonly { readonly text: string; readonly isWarning?: boolean }[];
+  /** The user cannot confirm while this is `null`, because the data that the effects depend on has not arrived. */
+  readonly effects: readonly Effect[] | null;
   /** The label of the button that confirms. */
   readonly label: string;
   readonly isDestructive: boolean;
@@ -28,7 +38,7 @@ export function Confirmation(props: ConfirmationProps) {
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = (event: Event) => {
     event.preventDefault();
-    if (isSending) return;
+    if (isSending || !effects) return;
     setSending(true);
     setFailure(null);
     send().then(
@@ -59,7 +69,7 @@ export function Confirmation(props: ConfirmationProps) {
       <form onSubmit={submit}>
         <h2 id={`${id}-title`}>{title}</h2>
         <ul id={`${id}-effects`}>
-          {effects.map(({ text, isWarning }) => (
+          {(effects ?? unknownEffects).map(({ text, isWarning }) => (
             <li key={text} class={isWarning ? 'warn' : ''}>
               {text}
             </li>
@@ -80,7 +90,7 @@ export function Confirmation(props: ConfirmationProps) {
           <button
             type="submit"
             class={`button confirm ${isDestructive ? 'destructive' : ''}`}
-            aria-disabled={isSending}
+            aria-disabled={isSending || !effects}
           >
             {label}
           </button>

@@ -9,6 +9,7 @@ import {
   hasChoice,
   isChosen,
   replaceEnvironment,
+  sharedThings,
   useOverview,
 } from '../../live/environment.ts';
 import { isStatusOnly } from '../../live/freshness.ts';
@@ -37,31 +38,40 @@ function useEnvironments(): void {
 /** Opens the same page and filters for another environment, without the parts of the URL that belong to one. */
 function choose(other: string): void {
   const { page, subject, query } = route.value;
-  const { instance: _instance, instance_id: _id, cursor: _cursor, ...kept } = query;
+  const { instance: _instance, instance_id: _id, ...kept } = query;
   location.hash = linkTo(page, page === 'timeline' ? null : subject, { ...kept, environment: other });
 }
 
 export function EnvironmentChoice() {
   useEnvironments();
   if (!hasChoice.value) return null;
+  // A preview raises no alarm.
+  const troubled = environments.value.filter(({ environment, problems }) => problems > 0 && !isPreview(environment));
+  const others = sharedThings.value ? troubled : troubled.filter((each) => !isChosen(each));
+  return (
+    <div class="environment-choice">
+      {sharedThings.value ? <b>All environments</b> : <Choice />}
+      <Mark names={others.map(({ environment }) => environment)} />
+    </div>
+  );
+}
+
+function Choice() {
   const listed = environments.value;
   const all = listed.some(isChosen)
     ? listed
     : [{ environment: environment.value, services: 0, problems: 0 }, ...listed];
   const previews = all.filter((each) => isPreview(each.environment));
   return (
-    <div class="environment-choice">
-      <select
-        aria-label="Environment"
-        class={environment.value === assumedEnvironment ? '' : 'other'}
-        value={environment.value}
-        onChange={({ currentTarget }) => choose(currentTarget.value)}
-      >
-        {all.filter((each) => !previews.includes(each)).map(optionOf)}
-        {previews.length > 0 && <optgroup label="Previews">{previews.map(optionOf)}</optgroup>}
-      </select>
-      <Mark names={all.flatMap((each) => (each.problems > 0 && !isChosen(each) ? each.environment : []))} />
-    </div>
+    <select
+      aria-label="Environment"
+      class={environment.value === assumedEnvironment ? '' : 'other'}
+      value={environment.value}
+      onChange={({ currentTarget }) => choose(currentTarget.value)}
+    >
+      {all.filter((each) => !previews.includes(each)).map(optionOf)}
+      {previews.length > 0 && <optgroup label="Previews">{previews.map(optionOf)}</optgroup>}
+    </select>
   );
 }
 

@@ -67,6 +67,8 @@ export function isExact({ title }: Pick<Fitting, 'title'>, text: string): boolea
  * choose.
  */
 export function certainHit<Hit extends Fitting>([first, ...others]: readonly Hit[], text: string): Hit | undefined {
-  const isCertain = first && first.fit > 0 && (isExact(first, text) || others.every(({ kind }) => kind !== first.kind));
-  return isCertain ? first : undefined;
+  if (!first || first.fit === 0) return undefined;
+  // A service or a label has one result for each environment, and that of the chosen environment comes first.
+  const isRival = ({ kind, title }: Hit) => kind === first.kind && (kind === 'instance' || title !== first.title);
+  return isExact(first, text) || !others.some(isRival) ? first : undefined;
 }

@@ -1,10 +1,11 @@
 import type { HistoryQuery, PastChange } from '../../../shared/model/history.ts';
 import type { SearchHit } from '../../../shared/model/overview.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
+import { membersService } from '../../../shared/replicated/members-service.ts';
 import { standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
-import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { assumedEnvironment, type Environment } from '../../../shared/replicated/records.ts';
 import { descriptionIn } from '../../../shared/search/description.ts';
-import { environments, hasChoice, isChosen, lookupFilter } from '../../live/environment.ts';
+import { chosenEnvironment, environments, hasChoice, into } from '../../live/environment.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';
@@ -29,6 +30,8 @@ const possibleId = /^[a-z0-9-]+$/i;
 
 export interface Hit extends Omit<SearchHit, 'kind'>, Fitting {
   readonly link: string;
+  /** The environment into which the link leads. Nodes and members have none. */
+  readonly environment?: Environment;
   /**
    * If the result is no longer registered, this is its last change. People search for removed instances that alerts
    * name.
@@ -38,6 +41,8 @@ export interface Hit extends Omit<SearchHit, 'kind'>, Fitting {
   readonly isForTask?: true;
   readonly isNode?: true;
 }
+
+type PastHit = SearchHit & { readonly past: PastChange };
 
 export interface Hits extends Pick<ShownView<unknown>, 'error'> {
   /** The best matches come first. */
@@ -52,7 +57,10 @@ export function useHits(text: string): Hits {
   const alternative = whole.isCurrent && whole.value?.length === 0 ? alternativeTo(text.slice(0, maxLength)) : null;
   const others = useView('search', alternative ? [{ text: alternative, limit: maxHits }] : null);
   const { value, isCurrent, error } = alternative ? others : whole;
-  const found = [...(value ?? []).map((hit) => hitOf(hit, text)), ...findEnvironments(text)];
+  const { value: overview } = useView('overview', text ? [{ environment: chosenEnvironment.value }] : null);
+  const troubled = new Set(overview?.problems.map(({ service }) => service));
+  const inEach = (hit: SearchHit) => environmentsOf(hit, troubled).map((environment) => hitOf(hit, text, environment));
+  const found = [...(value ?? []).flatMap(inEach), ...findEnvironments(text)];
   // Without an exact match, look for a removed service or instance of this name. Otherwise a search for the expired
   // service `order` would offer only `order-history`.
   const isGone = isCurrent && possibleId.test(text) && !found.some((hit) => isExact(hit, text));
@@ -61,9 +69,10 @@ export function useHits(text: string): Hits {
   const service = useLastChange(isGone ? (found.length > 0 ? { services: [name] } : { name }) : null);
   // Also search removed instances for an address. Addresses are reused, so an alert can be about an earlier instance.
   const removed = useRemoved(isCurrent && found.every((hit) => hit.fit === 0 || isAddress(hit)) ? text : null);
-  const named = [...instance.hits, ...service.hits].map((hit) => hitOf(hit, text));
+  const ofPast = (hit: PastHit) => hitOf(hit, text, hit.past.record.metadata.environment);
+  const named = [...instance.hits, ...service.hits].map(ofPast);
   const earlier = (named.length > 0 ? [] : removed.hits)
-    .map((hit) => hitOf(hit, text))
+    .map(ofPast)
     .filter(({ link }) => !found.some((hit) => hit.link === link && hit.fit > 0));
   const hits = [...named, ...found, ...earlier].sort((one, other) => other.fit - one.fit);
   // Whoever types the exact name of a service, a tag or an owner does not describe a task.
@@ -77,6 +86,19 @@ export function useHits(text: string): Hits {
       isCurrent && removed.isCurrent && able.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
     error,
   };
+}
+
+/**
+ * Returns the environments in which a hit gets a result, with the chosen one first. A service can run in a hundred
+ * previews, so the other previews count only if nothing else has the hit.
+ * @param troubled the services with a problem in the chosen environment, which can have lost all their instances there
+ */
+function environmentsOf(hit: SearchHit, troubled: ReadonlySet<string>): readonly Environment[] {
+  const { kind, match, environments: all = [assumedEnvironment] } = hit;
+  const chosen = chosenEnvironment.value;
+  const isHere = all.includes(chosen) || (kind === 'service' && match !== membersService && troubled.has(match));
+  const shown = [...(isHere ? [chosen] : []), ...all.filter((each) => each !== chosen && !isPreview(each))];
+  return shown.length > 0 ? shown : all;
 }
 
 function findEnvironments(text: string): readonly Hit[] {
@@ -94,12 +116,11 @@ function findEnvironments(text: string): readonly Hit[] {
 
 /** Finds the services that can do a task, in the same way as the MCP tool `find_capability`. */
 function useServicesFor(task: string | null) {
-  const { value, isCurrent } = useView(
-    'capabilities',
-    task ? [{ ...lookupFilter.value, task, limit: maxForTask }] : null,
-  );
+  const filter = chosenEnvironment.value === assumedEnvironment ? {} : { environment: chosenEnvironment.value };
+  const { value, isCurrent } = useView('capabilities', task ? [{ ...filter, task, limit: maxForTask }] : null);
   const hits = (task && isCurrent && value ? value : []).map(({ name, status, metadata }): Hit => {
-    const hit = hitOf({ kind: 'service', service: name, status, match: descriptionIn(metadata) ?? name }, name);
+    const match = descriptionIn(metadata) ?? name;
+    const hit = hitOf({ kind: 'service', service: name, status, match }, name, metadata.environment);
     return { ...hit, fit: 0, isForTask: true };
   });
   return { hits, isCurrent: !task || isCurrent };
@@ -129,7 +150,7 @@ function useRemoved(text: string | null) {
   const query = { types: ['expired', 'deregistered'], limit: maxRemovals } as const;
   const { value, isCurrent } = useView('history', text ? [query] : null);
   if (!text) return { hits: [], isCurrent: true };
-  const hits = new Map<string, SearchHit & Pick<Hit, 'past'>>();
+  const hits = new Map<string, PastHit>();
   for (const past of value?.changes ?? []) {
     const { name: service, id: instance, interfaces, metadata } = past.record;
     const { region } = metadata;
@@ -142,30 +163,21 @@ function useRemoved(text: string | null) {
   return { hits: [...hits.values()].slice(0, maxHits), isCurrent };
 }
 
-function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
-  const { kind, service, instance, match, past } = hit;
-  if (standsForNodes(service) && instance && !past) {
-    return {
-      ...hit,
-      isNode: true,
-      title: match,
-      link: linkTo('nodes', match),
-      fit: fitOf(match, text),
-    };
-  }
+function hitOf(hit: SearchHit | PastHit, text: string, environment: Environment = assumedEnvironment): Hit {
+  const { kind, service, instance, match } = hit;
+  const found = { ...hit, title: instance ?? service ?? match, fit: fitOf(match, text) };
+  if (standsForNodes(service) && instance && !('past' in hit))
+    return { ...found, isNode: true, title: match, link: linkTo('nodes', match) };
+  if (service === membersService || standsForNodes(service))
+    return { ...found, link: linkTo('services', service, { instance }) };
+  const place = into({ environment });
   const link =
     // A region links to the timeline, because the list of services omits those that have lost all instances in the
     // region.
     kind === 'region'
-      ? linkTo('timeline', null, { region: match })
+      ? linkTo('timeline', null, { region: match, ...place })
       : kind === 'tag' || kind === 'owner'
-        ? linkTo('services', null, { [kind]: match })
-        : linkTo('services', service ?? null, {
-            instance,
-            ...(past &&
-              !isChosen(past.record.metadata) && {
-                environment: past.record.metadata.environment ?? assumedEnvironment,
-              }),
-          });
-  return { ...hit, title: instance ?? service ?? match, link, fit: fitOf(match, text) };
+        ? linkTo('services', null, { [kind]: match, ...place })
+        : linkTo('services', service ?? null, { instance, ...place });
+  return { ...found, environment, link };
 }

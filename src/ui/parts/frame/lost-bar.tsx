@@ -26,7 +26,7 @@ export function LostBar() {
 
 function Bar() {
   const { state, needsLogin } = connection.value;
-  const whatIsLost = state === 'lost' ? 'No member responds.' : 'This page gets no new data.';
+  const whatIsLost = state === 'lost' ? 'This browser reaches no member.' : 'This page gets no new data.';
   const whatToDo = needsLogin ? 'Reload this page to log in again.' : whatIsLost;
   // Without a known reason, suggest a reload: after an update of the registry, the shared worker's files have other
   // names.
@@ -47,6 +47,7 @@ function Bar() {
       {/* Link to the cluster page's advice. The members may be running: they ignore a page that a removed member
           served. */}
       {state === 'lost' && !needsLogin && <a href={linkTo('cluster')}>Next step</a>}
+      {state === 'lost' && location.protocol === 'https:' && <span>It may not trust their certificates.</span>}
       <span class="wide reason" title={reason}>
         {reason}
       </span>

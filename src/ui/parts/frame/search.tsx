@@ -1,15 +1,22 @@
 import type { HTMLAttributes } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Problem } from '../../../shared/model/overview.ts';
-import type { ServiceSummary } from '../../../shared/model/service.ts';
 import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import { useCatalog, useOverview } from '../../live/environment.ts';
+import { assumedEnvironment } from '../../../shared/replicated/records.ts';
+import { chosenEnvironment, hasChoice } from '../../live/environment.ts';
 import { isLost } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
 import { removalWord } from '../lists/removal-word.ts';
-import { shareText, shownCallsOfId, shownVerdict, unalarmedCount, verdictOfService } from '../shown-verdict.ts';
+import {
+  shareText,
+  shownCallsOfId,
+  shownVerdict,
+  unalarmedCount,
+  usualCount,
+  verdictOfService,
+} from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
 import { counted } from '../words.ts';
 import { certainHit } from './fit.ts';
@@ -173,13 +180,6 @@ interface HitListProps extends HTMLAttributes<HTMLDivElement> {
 }
 
 function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
-  const names = hits.flatMap(({ kind, service = '', status }) => (kind === 'service' && status ? service : []));
-  // The icons need the instance counts from the catalog, because a service's status is `up` as soon as one instance is
-  // up.
-  const { value: catalog } = useCatalog(names.length > 0 ? { services: names } : null);
-  const services = new Map(catalog?.services.map((service) => [service.name, service]));
-  const { value: overview } = useOverview(names.length > 0);
-  const problems = new Map(overview?.problems.map((problem) => [problem.service, problem]));
   const list = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     const option = list.current?.querySelector<HTMLElement>('[aria-selected=true]');
@@ -214,30 +214,37 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
           // With a modifier key, the browser opens the link in another tab or window, and the results stay open.
           onClick={({ ctrlKey, metaKey, shiftKey }) => ctrlKey || metaKey || shiftKey || onOpen(hit.link)}
         >
-          <HitText
-            hit={hit}
-            service={hit.kind === 'service' ? services.get(hit.title) : undefined}
-            problem={problems.get(hit.service ?? hit.title)}
-          />
+          <HitText hit={hit} hits={hits} />
         </a>
       ))}
     </div>
   );
 }
 
-interface HitTextProps {
-  readonly hit: Hit;
-  /** If the result is a service, this is its summary, which arrives shortly after the result. */
-  readonly service: ServiceSummary | undefined;
-  readonly problem: Problem | undefined;
+/**
+ * Reads the summary and the problem of a result's service in the environment of that result. The icons need them, because
+ * a service's status is `up` as soon as one instance is up. The results of one environment share the requests.
+ */
+function useReports({ kind, service: name, environment = assumedEnvironment }: Hit, hits: readonly Hit[]) {
+  const services = [...new Set(hits.flatMap((each) => (each.kind === 'service' && each.service) || []))];
+  const isWanted = name !== undefined && services.length > 0;
+  const { value: catalog } = useView('catalog', isWanted ? [{ services, environment }] : null);
+  const { value: overview } = useView('overview', isWanted ? [{ environment }] : null);
+  return {
+    service: kind === 'service' ? catalog?.services.find((each) => each.name === name) : undefined,
+    problem: overview?.problems.find((each) => each.service === name),
+  };
 }
 
-function HitText({ hit, service, problem }: HitTextProps) {
-  const { kind, title, match, services, past } = hit;
+function HitText({ hit, hits }: { readonly hit: Hit; readonly hits: readonly Hit[] }) {
+  const { kind, title, match, past } = hit;
+  const { service, problem } = useReports(hit, hits);
+  // The member counts the services of all environments together.
+  const services = (hit.environments?.length ?? 1) === 1 ? hit.services : undefined;
   const verdict = service ? verdictOfService(service, problem) : problem?.verdict;
   const shown = kind === 'service' && verdict ? shownVerdict(verdict) : shownCallsOfId(hit.instance ?? '', verdict);
   const icon = iconOf(hit, shown?.icon);
-  const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
+  const all = service ? usualCount(service) : 0;
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
   const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
   const isPartlyUp = !hit.isForTask && service && unalarmedCount(service) < all;
@@ -249,6 +256,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
         <span class="soft kind">{kind !== 'service' && kind}</span>
       )}
       <span class="title">{title}</span>
+      <Place hit={hit} />
       <span class={`soft detail ${hit.isForTask ? 'task' : ''}`}>
         {hit.isNode ? 'node' : lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
         {past && (
@@ -265,7 +273,12 @@ function HitText({ hit, service, problem }: HitTextProps) {
   );
 }
 
-function iconOf({ kind, status, past }: HitTextProps['hit'], ofVerdict: IconName | undefined): IconName | undefined {
+function Place({ hit: { environment } }: { readonly hit: Hit }) {
+  const isObvious = !hasChoice.value && environment === chosenEnvironment.value;
+  return environment && !isObvious ? <span>in {environment}</span> : null;
+}
+
+function iconOf({ kind, status, past }: Hit, ofVerdict: IconName | undefined): IconName | undefined {
   if (past && isCrash(past)) return 'expired';
   if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
   return kind === 'service' ? ofVerdict : (ofVerdict ?? status);

@@ -3,10 +3,9 @@ import { commonDifferences, type Difference, differences } from '../../../shared
 import { drainedNodeOf } from '../../../shared/model/drains/drained-node.ts';
 import type { PastChange } from '../../../shared/model/history.ts';
 import { isCrash } from '../../../shared/replicated/causes/recorded-reasons.ts';
-import { isForcedDrain } from '../../../shared/replicated/drains/forced.ts';
 import { instanceLabel, statedVersion } from '../../../shared/replicated/nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
-import { inEnvironment } from '../../live/environment.ts';
+import { inEnvironment, into } from '../../live/environment.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';
@@ -61,6 +60,7 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
         {change.count > change.instances && <span class="soft">, {count(change.count)} times</span>}
         {Date.parse(at) - Date.parse(first_at) >= longMs && <span class="soft">, since {clockTime(first_at)}</span>}
         <Reason change={change} />
+        {change.actor && change.record.changed?.includes('draining') && <bdi> by {change.actor}</bdi>}
       </span>
     </li>
   );
@@ -73,21 +73,19 @@ function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>
   const label = instanceLabel(record);
   const instances = change.instances > 1 && instancesOf(change);
   const node = drainedNodeOf(record) ?? (!instances && isNodeInstance(record) && nodeNameOf(record));
+  // The group of a node's drain also counts the instance that stands for the node, so the row gives no number.
   if (node)
     return (
-      <>
-        <a href={linkTo('nodes', node)}>
-          <b>Node {node}</b>
-        </a>
-        {instances && `, ${instances}:`}
-      </>
+      <a href={linkTo('nodes', node)}>
+        <b>Node {node}</b>
+      </a>
     );
   if (name === service) return <b>{instances || <InstanceId id={label} />}</b>;
   const title = instances ? name : withService(name, label);
   return (
     <>
       {/* The label has the whole id, because screen readers would read a space in the shortened id. */}
-      <a class={instances ? 'several' : ''} href={linkTo('services', name)} aria-label={title}>
+      <a class={instances ? 'several' : ''} href={linkTo('services', name, into(record.metadata))} aria-label={title}>
         <b>
           <InstanceId id={title} />
         </b>
@@ -169,13 +167,13 @@ function showsCheck({ checks, changed }: PastChange['record']): boolean {
 }
 
 /** Shows why a change happened, unless `What` has already shown the missing heartbeats or the failing check. */
-function Reason({ change: { type, reason, record, actor } }: { readonly change: PastChange }) {
+function Reason({ change: { type, reason, record } }: { readonly change: PastChange }) {
   const isOfCheck = type === 'status' ? record.status !== 'unknown' : record.changed?.length === 1;
   if (!reason || type === 'expired' || (isOfCheck && showsCheck(record))) return null;
   return (
     <>
       {' ('}
-      <bdi>{reason}</bdi>){actor && record.draining && isForcedDrain(reason) && <bdi> by {actor}</bdi>}
+      <bdi>{reason}</bdi>)
     </>
   );
 }

@@ -31,7 +31,8 @@ interface ActionDialogProps {
 export function ActionDialog({ action, instances: shown, graph, onClose }: ActionDialogProps) {
   const { kind, instance } = action;
   // The effects name the environment if the service has others, and follow the instances while the dialog is open.
-  const instances = useView('getInstances', hasChoice.value ? [instance.name, {}] : null).value ?? shown;
+  const { value: everywhere } = useView('getInstances', hasChoice.value ? [instance.name, {}] : null);
+  const instances = hasChoice.value ? everywhere : shown;
   const [reason, setReason] = useState('');
   const [weight, setWeight] = useState(instance.weight ?? defaultWeight);
   const [refusal, setRefusal] = useState<Shortfall | null>(null);
@@ -45,12 +46,12 @@ export function ActionDialog({ action, instances: shown, graph, onClose }: Actio
   return (
     <Confirmation
       title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instanceLabel(instance)}${inEnvironment.value}?`}
-      effects={[...effectsOf(action, instances, weight), ...dependents]}
+      effects={instances && [...effectsOf(action, instances, weight), ...dependents]}
       label={force ? 'Force the drain' : labels[kind]}
       isDestructive={kind === 'deregister' || force}
       send={() => askMember(requestFor(action, { reason, weight, force }))}
       explain={explain}
-      remedy={refusal && <RefusedDrain shortfall={refusal} instances={instances} onForce={setForce} />}
+      remedy={refusal && <RefusedDrain shortfall={refusal} instances={instances ?? shown} onForce={setForce} />}
       onClose={onClose}
     >
       {kind === 'weigh' && (

@@ -1,38 +1,23 @@
 import { formatList } from '../../../../shared/base/text/formats.ts';
 import { shortfallText } from '../../../../shared/model/drains/refusal.ts';
+import { canList } from '../../../../shared/model/listability.ts';
+import { movedCallersText } from '../../../../shared/model/moved-callers.ts';
+import { isExternal } from '../../../../shared/model/nodes/node-records.ts';
 import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
 import { isPresumed } from '../../../../shared/model/presumptions.ts';
 import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../shared/model/traffic.ts';
 import { verdictStates } from '../../../../shared/model/verdict.ts';
-import { needsHeartbeats } from '../../../../shared/replicated/checks/checks.ts';
 import { isServing, isTakenAsUp } from '../../../../shared/replicated/conditions.ts';
 import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/replicated/drains/guard.ts';
 import { otherIdsOf } from '../../../../shared/replicated/drains/processes.ts';
 import { workersOf } from '../../../../shared/replicated/drains/servers.ts';
-import { endpointsOf } from '../../../../shared/replicated/endpoints.ts';
 import { electionOf } from '../../../../shared/replicated/locks/election-groups.ts';
 import { defaultWeight } from '../../../../shared/replicated/maintenance.ts';
-import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
-import type { InstanceRecord } from '../../../../shared/replicated/records.ts';
+import { nodeNameOf } from '../../../../shared/replicated/nodes/nodes.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../../shared/replicated/records.ts';
+import type { Effect } from '../../../parts/actions/confirmation.tsx';
 import { withLabels } from '../../../parts/actions/labelled-shortfall.ts';
 import type { Action, ActionKind } from './actions.ts';
-
-/** One sentence about what an action will do. */
-export interface Effect {
-  readonly text: string;
-  /** This is true if some callers may be left without a working instance. */
-  readonly isWarning?: true;
-}
-
-const hasPort = ({ interfaces }: InstanceRecord): boolean => endpointsOf(interfaces).length > 0;
-
-/** Tests whether a way of finding services can list an instance at all, whatever its status is. */
-const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceRecord) => boolean>>> = {
-  clients: () => true,
-  dns: hasPort,
-  consul: hasPort,
-  mcp: ({ interfaces }) => interfaces.MCP !== undefined,
-};
 
 /**
  * Predicts what an action leaves of a service, by the rules in `shared/model/traffic.ts` and `shared/replicated/drains/guard.ts`.
@@ -47,11 +32,17 @@ export function effectsOf(
   const instance = instances.find(({ id }) => id === chosen.id) ?? chosen;
   const others = instances.filter(({ id }) => id !== instance.id);
   if (kind === 'weigh') return [shareOf(instance, others, weight)];
-  if (kind === 'undrain') {
-    const when = isTakenAsUp(instance) ? '' : ` as soon as it is up. It is ${instance.status} now`;
-    return [{ text: `Clients send requests to this instance again${when}.` }];
+  return kind === 'undrain' ? [returnOf(instance)] : effectsOfLeaving(kind, instance, others);
+}
+
+function returnOf(instance: InstanceRecord): Effect {
+  const node = nodeNameOf(instance);
+  if (instance.maintenance && node !== undefined && !isExternal(instance)) {
+    const text = `The instance stays in the maintenance that its agent has begun. To end that, run "consul maint -disable" on ${node}.`;
+    return { text, isWarning: true };
   }
-  return effectsOfLeaving(kind, instance, others);
+  const when = isTakenAsUp(instance) ? '' : ` as soon as it is up. It is ${instance.status} now`;
+  return { text: `Clients send requests to this instance again${when}.` };
 }
 
 function effectsOfLeaving(
@@ -75,7 +66,8 @@ function effectsOfLeaving(
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
     ...lostListings(instance, [...others, ...leaving], after),
-    { text: kind === 'drain' ? drainText(others) : deregistrationText(instance) },
+    ...(kind === 'deregister' ? movedCallers(instance, others) : []),
+    { text: kind === 'drain' ? drainText(instance, others) : deregistrationText(instance) },
   ];
 }
 
@@ -110,33 +102,46 @@ function minimumAfter(
 
 /** Announces the verdict that the reports will show after the last serving instance of an environment is drained. */
 function verdictAfterDrain(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
-  const isReplaced = others.some((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
-  if (isReplaced || !isServing(instance)) return [];
+  if (servingBeside(instance, others).length > 0 || !isServing(instance)) return [];
   const state = `${verdictStates.draining.word}${whereOf(instance, others)}`;
   return [{ text: `${instance.name} will be ${state}, and will need attention.` }];
 }
 
-function drainText(others: readonly InstanceRecord[]): string {
-  const use = others.some(isServing)
-    ? 'clients prefer the other instances'
-    : "Manifest's clients and DNS use it as a last resort";
+/** Returns the instances that can take over the requests of an instance. */
+export function servingBeside(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly InstanceRecord[] {
+  return others.filter((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
+}
+
+function drainText(instance: InstanceRecord, others: readonly InstanceRecord[]): string {
+  const use =
+    servingBeside(instance, others).length > 0
+      ? 'clients prefer the other instances'
+      : "Manifest's clients and DNS use it as a last resort while it is up";
   return `The instance stays registered, and ${use}. The drain lasts until you undrain the instance or it is deregistered.`;
 }
 
+/** The registry cannot know whether a program keeps its registration, because an instance with checks needs no heartbeats. */
 function deregistrationText(instance: InstanceRecord): string {
-  const advice = ownerAdviceOf(instance);
-  if (advice !== null) return `This does not stop the program. ${advice}`;
-  return needsHeartbeats(instance)
-    ? 'This does not stop the program. If a client keeps the instance alive, it registers again at its next heartbeat. To keep requests away from a running instance, drain it.'
-    : 'This does not stop the program. The instance stays removed until somebody registers it again.';
+  const advice =
+    ownerAdviceOf(instance) ??
+    'If a client keeps the instance registered, it registers again at its next heartbeat, without a drain or a weight. To keep requests away from a running instance, drain it instead.';
+  return `This does not stop the program. ${advice}`;
+}
+
+/** Says which callers get another environment when their own one loses its last instance. */
+function movedCallers(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  const environment = environmentOf(instance);
+  const moved = movedCallersText([instance, ...others], environment, others);
+  // The member decides only at the removal whether production keeps the name.
+  const condition = environment === assumedEnvironment ? ' That does not happen if production keeps the name.' : '';
+  return moved ? [{ text: moved + condition, isWarning: true }] : [];
 }
 
 /** Says which instances can take over the requests. An instance in another environment cannot. */
 function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
   if (others.length === 0) return [{ text: `This is the last instance of ${instance.name}.`, isWarning: true }];
-  const environment = environmentOf(instance);
   const where = whereOf(instance, others);
-  const serving = others.filter((other) => isServing(other) && environmentOf(other) === environment);
+  const serving = servingBeside(instance, others);
   if (serving.length === 0) return [{ text: `No other instance${where} is up and not draining.`, isWarning: true }];
   const remain = serving.length === 1 ? '1 other instance stays' : `${serving.length} other instances stay`;
   const lost = Object.keys(instance.interfaces).filter(
@@ -150,20 +155,19 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
   ];
 }
 
-/** Says who leads after the service's leader is drained or deregistered. Each environment has an election of its own. */
+/** Says whether the leader has a successor. Each environment has an election of its own, which the member decides. */
 function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
   if (!leader) return [];
-  const [next] = others
-    .filter(
-      (other) =>
-        other.candidate &&
-        isServing(other) &&
-        electionOf(other.metadata.environment) === electionOf(metadata.environment),
-    )
-    .sort((one, other) => one.lease_id - other.lease_id);
+  const hasSuccessor = others.some(
+    (other) =>
+      other.candidate &&
+      isServing(other) &&
+      electionOf(other.metadata.environment) === electionOf(metadata.environment),
+  );
   const role = `This instance is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
-  if (!next) return [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
-  return [{ text: `${role}, and ${instanceLabel(next)} will take over.` }];
+  return hasSuccessor
+    ? [{ text: `${role}, and another candidate will take over.` }]
+    : [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
 }
 
 /** Names the ways of finding the service that return an instance of this environment now, and will return none after the action. */
@@ -173,13 +177,20 @@ function lostListings(
   after: readonly InstanceRecord[],
 ): readonly Effect[] {
   const isBeside = (other: InstanceRecord): boolean => environmentOf(other) === environmentOf(instance);
-  const lost = (Object.entries(canList) as [TrafficInterface, (instance: InstanceRecord) => boolean][])
-    .filter(([through, isListed]) => {
+  const named: TrafficInterface[] = [
+    'clients',
+    'dns',
+    'consul',
+    ...(instance.interfaces.MCP ? (['mcp'] as const) : []),
+  ];
+  const lost = named
+    .filter((through) => {
+      const isListed = (each: InstanceRecord) => canList[through](each) && (through !== 'mcp' || each.interfaces.MCP);
       const finds = (instances: readonly InstanceRecord[]) =>
         chosenRecords(instances.filter(isBeside).filter(isListed), through).length > 0;
       return finds(before) && !finds(after);
     })
-    .map(([through]) => interfaceNames[through]);
+    .map((through) => interfaceNames[through]);
   return lost.length > 0
     ? [{ text: `${formatList(lost)} will find no healthy instance${whereOf(instance, before)}.`, isWarning: true }]
     : [];
@@ -187,7 +198,7 @@ function lostListings(
 
 function shareOf(instance: InstanceRecord, others: readonly InstanceRecord[], weight: number): Effect {
   if (!isServing(instance)) return { text: 'The weight takes effect when the instance is up and not draining.' };
-  const siblings = others.filter((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
+  const siblings = servingBeside(instance, others);
   const rest = siblings.reduce((sum, other) => sum + (other.weight ?? defaultWeight), 0);
   if (rest === 0)
     return {
