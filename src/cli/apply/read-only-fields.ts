@@ -10,8 +10,8 @@ import { clientFields, operatorFields } from '../../shared/replicated/stored/fie
 import { sortedJson } from '../../shared/replicated/validation/json-values.ts';
 import type { FileEntry } from './services-file.ts';
 
-/** These fields only say when and how a record was read. */
-const stamps = ['revision', 'lease_id', 'leader_token', 'registered_at', 'last_heartbeat', 'changed'];
+/** These fields only say when and how a record was read, or follow from its other fields. */
+const stamps = ['revision', 'lease_id', 'leader_token', 'registered_at', 'last_heartbeat', 'changed', 'process'];
 
 /** The results of a check in a record. */
 const checkResults = ['status', 'output'];

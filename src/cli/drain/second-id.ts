@@ -4,12 +4,12 @@ import { formatList } from '../../shared/base/text/formats.ts';
 import { shellWord } from '../../shared/base/text/shell-word.ts';
 import { isProbed, needsHeartbeats } from '../../shared/replicated/checks/checks.ts';
 import { maxNamedInstances } from '../../shared/replicated/drains/guard.ts';
-import { ownTargetsOf } from '../../shared/replicated/drains/processes.ts';
+import { otherIdsOf, ownTargetsOf } from '../../shared/replicated/drains/processes.ts';
 import { apartFrom, serverOf } from '../../shared/replicated/drains/servers.ts';
 import { endpointOf } from '../../shared/replicated/endpoints.ts';
+import { agentCheckId } from '../../shared/replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { sendsOwnHeartbeats } from './evidence.ts';
 import { isAtSiteOf, newestOf } from './succession.ts';
 import type { DrainRequest } from './target.ts';
 
@@ -34,10 +34,11 @@ function mayBeOneProcess(older: InstanceRecord, newer: InstanceRecord): boolean 
   return !haveOwnHosts(older, newer);
 }
 
-/** Whether the registry may know further ids of this instance's process. Only an id from Consul's API ends with a hash. */
+/** A host agent keeps an earlier id with a TTL check too, although the registry does not take that for the same process. */
 function mayHaveOtherIds(record: InstanceRecord): boolean {
-  const isFromConsul = record.permanent === true && /-[\da-f]{12}$/.test(record.id);
-  return isFromConsul && !record.source && !sendsOwnHeartbeats(record) && serverOf(record) === undefined;
+  return (
+    record.process !== undefined || (record.checks?.[0]?.id === agentCheckId && !record.source && !serverOf(record))
+  );
 }
 
 const targetsOf = ({ checks = [], metadata }: InstanceRecord): string =>
@@ -51,10 +52,7 @@ const targetsOf = ({ checks = [], metadata }: InstanceRecord): string =>
     ),
   ]);
 
-/**
- * Returns the other ids that the registry may take for the process of `own`. The records cannot settle that, but the registry
- * drains all ids of a process together.
- */
+/** Works like `otherIdsOf`, and adds the ids that differ only in their tags or their `Meta`, which a release can change. */
 export function findLookalikes(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord[] {
   if (!mayHaveOtherIds(own)) return [];
   return instances.filter(
@@ -97,9 +95,8 @@ export function secondIdWarningOf(own: InstanceRecord, instances: readonly Insta
     : describeSharedDrain(own, instances);
 }
 
-/** The records cannot show that the registry has joined these ids, so the text says only that they drain. */
 function describeSharedDrain(own: InstanceRecord, instances: readonly InstanceRecord[]): string | null {
-  const labels = findLookalikes(own, instances)
+  const labels = otherIdsOf(own, instances)
     .filter(({ draining }) => draining)
     .map(labelOf);
   if (labels.length === 0) return null;

@@ -1,21 +1,27 @@
 import { isServing } from '../../shared/replicated/conditions.ts';
-import { addressOf } from '../../shared/replicated/drains/addresses.ts';
-import { findRepeatedProcesses, maxGroupedIds } from '../../shared/replicated/drains/processes.ts';
-import { locatedOf } from '../../shared/replicated/drains/servers.ts';
-import type { InstanceHeader } from '../../shared/replicated/instance-header.ts';
+import { isCompared, maxGroupedIds, processOf, sharedAddressOf } from '../../shared/replicated/drains/processes.ts';
+import { type InstanceHeader, unpackRegistration } from '../../shared/replicated/instance-header.ts';
+import type { Environment } from '../../shared/replicated/records.ts';
 import type { Covers } from './subject.ts';
 import type { ListedIds } from './verdict/surplus-ids.ts';
 
-/** The instances of one service at some time of its history. It knows which of their ids belong to one process. */
+interface Process {
+  readonly ids: Set<InstanceHeader>;
+  readonly environment: Environment | undefined;
+  /** How many of the ids serve, and for how many of them `isCompared` is true. */
+  serving: number;
+  compared: number;
+}
+
+/** The instances of one service at some time of its history. It knows their processes, and a change takes constant time. */
 export class PastListing implements ListedIds {
   revision = 0;
   draining = 0;
   readonly #byId = new Map<string, InstanceHeader>();
-  readonly #atAddress = new Map<string, Set<InstanceHeader>>();
-  /** An address has an entry only while a process has several ids there. */
-  readonly #repeated = new Map<string, InstanceHeader[][]>();
-  /** The ids at these addresses are grouped again before the next reading. */
-  readonly #changed = new Set<string>();
+  /** The only instance at each address, which is not parsed. The value is `null` once an address has had several. */
+  readonly #alone = new Map<string, InstanceHeader | null>();
+  readonly #processes = new Map<string, Process>();
+  readonly #repeated = new Set<Process>();
 
   get size(): number {
     return this.#byId.size;
@@ -45,35 +51,43 @@ export class PastListing implements ListedIds {
 
   /** Returns whether a process has several ids, which a report counts once. */
   get hasEarlierIds(): boolean {
-    return this.#group().size > 0;
+    return this.size <= maxGroupedIds && this.#repeated.size > 0;
+  }
+
+  repeatedProcesses(): InstanceHeader[][] {
+    return Array.from(this.#repeated, ({ ids }) => [...ids]);
   }
 
   /** Returns by how many the covered ids that serve exceed their processes. */
   countRepeats(covers: Covers): number {
-    const serves = (each: InstanceHeader): boolean => isServing(each) && covers(each.registration.metadata.environment);
-    return [...this.#group().values()].flat().reduce((sum, ids) => sum + Math.max(0, ids.filter(serves).length - 1), 0);
+    const processes = this.hasEarlierIds ? [...this.#repeated] : [];
+    return processes.reduce((sum, each) => sum + (covers(each.environment) ? Math.max(0, each.serving - 1) : 0), 0);
   }
 
   #count(instance: InstanceHeader, change: 1 | -1): void {
     if (instance.maintenance?.draining) this.draining += change;
-    const address = instance.registration.permanent && addressOf(locatedOf(instance));
+    const address = sharedAddressOf(instance);
     if (!address) return;
-    const instances = this.#atAddress.get(address) ?? new Set();
-    this.#atAddress.set(address, instances);
-    if (change > 0) instances.add(instance);
-    else instances.delete(instance);
-    if (instances.size > 1 || this.#repeated.has(address)) this.#changed.add(address);
+    const alone = this.#alone.get(address);
+    if (alone === undefined) this.#alone.set(address, instance);
+    else if (alone === instance) this.#alone.delete(address);
+    else {
+      this.#alone.set(address, null);
+      for (const each of alone ? [alone, instance] : [instance]) this.#countInProcess(each, change);
+    }
   }
 
-  #group(): ReadonlyMap<string, InstanceHeader[][]> {
-    if (this.size > maxGroupedIds) return new Map();
-    for (const address of this.#changed) {
-      const processes = findRepeatedProcesses([...(this.#atAddress.get(address) ?? [])]);
-      if (processes.length > 0) this.#repeated.set(address, processes);
-      else this.#repeated.delete(address);
-    }
-    this.#changed.clear();
-    return this.#repeated;
+  #countInProcess(instance: InstanceHeader, change: 1 | -1): void {
+    const registration = unpackRegistration(instance.registration);
+    const key = processOf(registration);
+    if (key === undefined) return;
+    const { environment } = registration.metadata;
+    const process = this.#processes.get(key) ?? { ids: new Set(), environment, serving: 0, compared: 0 };
+    this.#processes.set(key, process);
+    process.ids[change > 0 ? 'add' : 'delete'](instance);
+    if (isServing(instance)) process.serving += change;
+    if (isCompared(registration)) process.compared += change;
+    this.#repeated[process.ids.size > 1 && process.compared > 0 ? 'add' : 'delete'](process);
   }
 }
 

@@ -140,6 +140,10 @@ export const levelFor = {
   reportedPresumptions: 17,
   /** The state machine refuses a registration the id of another environment's instance, and lets production take its id back. */
   guardedIds: 17,
+  /** If no id of a process counts towards a minimum, a refusal names one that still gets traffic, as the reports do. */
+  servingIds: 17,
+  /** An entry that removes a drained instance takes its items in the order of their leases. */
+  orderedRemovals: 17,
   /** Kept names are replicated state, and a change of the environments that have or keep a name has a revision. */
   keptNames: 17,
   /** A registration that was derived from the listed one applies only while that one is still listed. */

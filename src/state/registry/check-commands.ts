@@ -1,11 +1,6 @@
 import type { Sliced } from '../../shared/base/slices.ts';
 import { isProbed } from '../../shared/replicated/checks/checks.ts';
-import type {
-  CheckReport,
-  CommandResult,
-  ReportChecksCommand,
-  SetCheckCommand,
-} from '../../shared/replicated/machine.ts';
+import type { CheckReport, CommandResult, SetCheckCommand } from '../../shared/replicated/machine.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { instanceOf } from './catalog/packed-registration.ts';
 import { renewed } from './catalog/renewal.ts';
@@ -40,7 +35,7 @@ export class CheckCommands {
   }
 
   /** Stores the results that members report. A report is void if its check has changed since the member read it. */
-  *reporting({ reports }: ReportChecksCommand, leaseMs: number): Sliced<CommandResult> {
+  *reporting(reports: readonly CheckReport[], leaseMs: number): Sliced<CommandResult> {
     for (const report of reports) {
       this.#report(report, leaseMs);
       yield;

@@ -32,6 +32,7 @@ import type { Change } from './catalog/status-runs.ts';
 import { CheckCommands } from './check-commands.ts';
 import { Drains } from './drains/drains.ts';
 import { InstanceDrains } from './drains/instance-drains.ts';
+import { inOrderOfRemoval } from './drains/process-drains.ts';
 import { refusalAtBoundary, refusalOfTakenId } from './environment-boundary.ts';
 import { findingFormerPrimaries } from './former-primaries.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
@@ -220,7 +221,7 @@ export class CommandExecutor<Reader = unknown> {
       case 'set-check':
         return this.#checks.set(command);
       case 'report-checks':
-        return yield* this.#checks.reporting(command, this.leaseMs);
+        return yield* this.#checks.reporting(inOrderOfRemoval(command.reports, this.#catalog, this.has), this.leaseMs);
       case 'expire':
         return yield* this.#expire(command);
       case 'open-term':
@@ -369,7 +370,7 @@ export class CommandExecutor<Reader = unknown> {
     if (term !== this.term) return { type: 'done' };
     yield* this.sources.expiring(items);
     let losesLock = false;
-    for (const item of items) {
+    for (const item of inOrderOfRemoval(items, this.#catalog, this.has)) {
       const lease = this.locks.leases.get(item.leaseId);
       losesLock ||= lease?.kind === 'session' && this.locks.sessions.holdsLock(lease.session.id);
       if (lease) yield* this.locks.expiring(item);

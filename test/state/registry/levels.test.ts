@@ -30,7 +30,7 @@ const contents: Readonly<Record<number, string>> = {
   14: '',
   15: '',
   16: '.claims .shared_with .caller',
-  17: '',
+  17: '.process',
 };
 
 test('every command and field has the feature level that introduced it (src/shared/replicated/feature-levels.ts)', () => {

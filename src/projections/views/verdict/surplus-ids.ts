@@ -1,7 +1,4 @@
-import { append } from '../../../shared/base/groups.ts';
-import { standingOf } from '../../../shared/replicated/conditions.ts';
-import { environmentOf } from '../../../shared/replicated/drains/guard.ts';
-import { findRepeatedProcesses, maxGroupedIds } from '../../../shared/replicated/drains/processes.ts';
+import { findRepeatedProcesses, findStandIns, maxGroupedIds } from '../../../shared/replicated/drains/processes.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { ListedService } from '../../../state/registry/catalog/listed-service.ts';
 
@@ -13,6 +10,8 @@ export interface ListedIds extends Pick<ListedService, 'size' | 'revision' | 'dr
   headers(): Iterable<InstanceHeader>;
   headerOf(id: string): InstanceHeader | undefined;
   profiles(): Iterable<Pick<InstanceHeader['registration'], 'permanent'>>;
+  /** Returns what `findRepeatedProcesses` would, if the listing knows that already. */
+  repeatedProcesses?(): InstanceHeader[][];
 }
 
 const none: SurplusIds = new Map();
@@ -41,16 +40,9 @@ export function groupIds(service: ListedIds): SurplusIds {
   const { revision, size } = service;
   const known = cache.get(service);
   if (known?.revision === revision && known.size === size) return known.ids;
-  const byEnvironment = new Map<string, InstanceHeader[]>();
-  for (const row of service.headers()) append(byEnvironment, environmentOf(row), row);
+  const processes = service.repeatedProcesses?.() ?? findRepeatedProcesses([...service.headers()]);
   const ids = new Map<string, string>();
-  for (const process of [...byEnvironment.values()].flatMap((rows) => findRepeatedProcesses(rows))) {
-    const counted =
-      process.find((row) => standingOf(row).countsTowardsMinimum) ??
-      process.find((row) => standingOf(row).serves) ??
-      (process[0] as InstanceHeader);
-    for (const row of process) if (row !== counted) ids.set(row.registration.id, counted.registration.id);
-  }
+  for (const [earlier, chosen] of findStandIns(processes)) ids.set(earlier.registration.id, chosen.registration.id);
   cache.set(service, { revision, size, ids: ids.size > 0 ? ids : none });
   return ids;
 }

@@ -74,7 +74,8 @@ export function* counting(rosters: readonly Roster[], listed: Listed): Sliced<Ce
   const serving = listed.serving - (listing?.countRepeats(covers) ?? 0);
   let census: Census = { serving, usual: serving, vacancies: [], alarming: [] };
   for (const roster of rosters) {
-    if (roster.isAtRest) continue;
+    // A crash loop keeps its roster busy without a vacancy, and each reading would visit all ids of its process.
+    if (roster.isAtRest || (roster.vacancies.size + roster.notes.size === 0 && !listing?.draining)) continue;
     const coversOwn: Covers = (each) => covers(each) && (each ?? assumedEnvironment) === roster.environment;
     const ids = Math.min(listed.serving, roster.serving + unseen);
     const tally = listing ? tallyOf(listing, coversOwn) : { ...emptyTally(), serving: ids };

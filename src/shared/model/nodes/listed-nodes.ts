@@ -1,8 +1,8 @@
 import { append } from '../../base/groups.ts';
+import { oneOfEachProcess } from '../../replicated/drains/processes.ts';
 import { nodeNameOf, standsForNodes } from '../../replicated/nodes/nodes.ts';
 import type { InstanceRecord } from '../../replicated/records.ts';
 import { type NodeRecord, nodeOfRecord } from './node-records.ts';
-import { oneOfEachProcess } from './process-records.ts';
 import { refusedNames, refusedServicesOf } from './refused-services.ts';
 
 export interface ListedNode extends Omit<NodeRecord, 'isSilent'> {

@@ -5,12 +5,13 @@
 
 import { conditionOfAny, standingOf } from '../conditions.ts';
 import { areOneService, meantByName } from '../consul/spellings.ts';
+import type { Capabilities } from '../feature-levels.ts';
 import { type InstanceHeader, type RegistrationHeader, unpackRegistration } from '../instance-header.ts';
 import { labelById } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { minimumIn, minUpOf } from './min-up.ts';
-import { findRepeatedProcesses } from './processes.ts';
+import { chooseId, findRepeatedProcesses, rankOf } from './processes.ts';
 import { type Server, serversOf, workersOfAll } from './servers.ts';
 
 /** A header without `consul_name` counts as spelled like its native name. */
@@ -117,12 +118,14 @@ export function isGuarded(instance: AnyInstance): boolean {
  * @param instances all instances of one service. Copies from other regions are ignored.
  * @param ids the instances to drain. The other workers of their servers leave with them.
  * @param requested the `min_up` of the request
+ * @param has the capabilities of the cluster. Only the state machine passes them.
  */
 export function shortfallOf(
   instances: readonly AnyInstance[],
   ids: readonly string[],
   requested = 0,
   unit: DrainedUnit = 'processes',
+  has?: Capabilities,
 ): Shortfall | null {
   const drained = new Set(ids);
   const local = instances.filter(isLocal);
@@ -133,7 +136,7 @@ export function shortfallOf(
     for (const environment of [...new Set(alike.map(environmentOf))].sort()) {
       const first = alike.find((each) => environmentOf(each) === environment);
       if (!first || Math.max(requested, minimumOf(local, environment)) === 0) continue;
-      const count = countOf(unpackRegistration(registrationOf(first)), local, ids, requested, unit);
+      const count = countOf(unpackRegistration(registrationOf(first)), local, ids, requested, unit, has);
       if (count.counting_total < count.min_up) return count;
     }
   }
@@ -162,6 +165,7 @@ export function countOf(
   ids: readonly string[],
   requested = 0,
   unit: DrainedUnit = 'processes',
+  has?: Capabilities,
 ): Shortfall {
   const environment = subject.metadata.environment ?? assumedEnvironment;
   const alike = spelledLike(subject, listed);
@@ -176,7 +180,7 @@ export function countOf(
   const leaving = unit === 'ids' ? [] : ofProcesses.filter((each) => each.some((id) => given.has(id)));
   const drained = new Set([...ids, ...leaving.flat()]);
   const leaves = (server: Unit): boolean => server.instances.some((each) => drained.has(registrationOf(each).id));
-  const others = onePerProcess(all.filter((server) => !leaves(server)).flatMap(judged), ofProcesses);
+  const others = onePerProcess(all.filter((server) => !leaves(server)).flatMap(judged), repeated, has);
   const counting = others.filter(({ why }) => why === null);
   const uncounted = others.filter(({ why }) => why !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
@@ -231,17 +235,18 @@ function judged({ instances, isReplaced }: Unit): Judged[] {
   }));
 }
 
-/** Keeps one id of each of these processes: the last one that counts, or else the last one. */
-function onePerProcess(all: readonly Judged[], processes: readonly (readonly string[])[]): readonly Judged[] {
+/** Keeps the id that stands for each of these processes. Older feature levels prefer no id that merely gets traffic. */
+function onePerProcess(
+  all: readonly Judged[],
+  processes: readonly AnyInstance[][],
+  has?: Capabilities,
+): readonly Judged[] {
   if (processes.length === 0) return all;
-  const counting = new Set(all.filter(({ why }) => why === null).map(({ id }) => id));
-  const surplus = new Set(
-    processes.flatMap((ids) => {
-      const kept = ids.findLast((id) => counting.has(id)) ?? ids.at(-1);
-      return ids.filter((id) => id !== kept);
-    }),
-  );
-  return all.filter(({ id }) => !surplus.has(id));
+  const counting = new Set(all.filter(({ why }) => why === null).map(({ instance }) => instance));
+  const isOlderLevel = has && !has.servingIds;
+  const rank = (each: AnyInstance): number => (counting.has(each) ? 2 : isOlderLevel ? 0 : Number(rankOf(each) === 1));
+  const [repeated, chosen] = [new Set(processes.flat()), new Set(processes.map((ids) => chooseId(ids, rank)))];
+  return all.filter(({ instance }) => !repeated.has(instance) || chosen.has(instance));
 }
 
 export function registrationOf(instance: AnyInstance): RegistrationHeader {

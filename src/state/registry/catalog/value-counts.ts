@@ -59,15 +59,17 @@ export class ValueCounts {
     return this.#isOutdated ? this.#keep(inOrder([...this.all()])) : this.#values;
   }
 
-  /**
-   * Works like `values`, but sorts by code units and returns at most `most` values, because a service can have very
-   * many.
-   */
+  /** Works like `values`, but returns the first `most` values by code units. A service can have too many to sort them all. */
   some(most: number): readonly string[] {
     if (!this.#isOutdated) return this.#values;
-    const some: string[] = [];
-    for (const value of this.#counts?.keys() ?? []) if (some.push(value) === most) break;
-    return this.#keep(some.sort());
+    let first: string[] = [];
+    let bound: string | undefined;
+    for (const value of this.all()) {
+      if ((bound !== undefined && value > bound) || first.push(value) < 2 * most) continue;
+      first = first.sort().slice(0, most);
+      bound = first.at(-1);
+    }
+    return this.#keep(first.sort().slice(0, most));
   }
 
   #keep(values: readonly string[]): readonly string[] {

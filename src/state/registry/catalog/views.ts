@@ -4,11 +4,13 @@ import { processBudget } from '../../../shared/base/runtime/memory-budget.ts';
 import type { Check, CheckRecord } from '../../../shared/replicated/checks/checks.ts';
 import { isInMaintenance, shownPresumption } from '../../../shared/replicated/conditions.ts';
 import { isCheckOfNode } from '../../../shared/replicated/consul/compat.ts';
+import { hashOf } from '../../../shared/replicated/consul/node-instance-key.ts';
 import { consulNameOf } from '../../../shared/replicated/consul/spellings.ts';
+import { processOf } from '../../../shared/replicated/drains/processes.ts';
 import type { Instance } from '../../../shared/replicated/machine.ts';
 import { shownOf } from '../../../shared/replicated/maintenance.ts';
 import { shownMetadata } from '../../../shared/replicated/metadata-secrets.ts';
-import type { InstanceRecord } from '../../../shared/replicated/records.ts';
+import type { InstanceRecord, Registration } from '../../../shared/replicated/records.ts';
 import { hideSecrets, shownInterfaces, shownTarget } from '../../../shared/replicated/secrets.ts';
 import { copySetFields, isPlain, optionalClientFields } from '../../../shared/replicated/stored/fields.ts';
 import { memoryOf } from '../../../shared/replicated/stored/logged-registration.ts';
@@ -70,8 +72,17 @@ export function newRecord(instance: Instance): InstanceRecord {
   if (presumed) record.presumed = presumed;
   const consulName = isUsual ? undefined : consulNameOf(registration);
   if (consulName) record.consul_name = consulName;
+  const key = registration.compat && processKeyOf(registration);
+  if (key) record.process = key;
   return record;
 }
+
+/** A hash would let a reader test guesses of a password, so the key covers only what a record shows of the texts. */
+const processKeyOf = memoize(new WeakMap<Registration, string>(), (registration: Registration): string => {
+  const checks = registration.checks?.map((check) => ({ ...check, target: shownTarget(check.target) }));
+  const text = processOf({ ...registration, checks, metadata: shownMetadata(registration.metadata) });
+  return text ? hashOf(`${registration.name} ${text}`) : '';
+});
 
 function addRegisteredFields(record: RecordDraft, instance: Instance): void {
   const { registration, leaderToken } = instance;

@@ -98,7 +98,8 @@ export function shortfallOfDepartures(
     const own = departures.filter((each) => each.id === id || (place !== undefined && each.place === place));
     for (const each of own) settled.add(each.id);
     const since = startOfCrashLoop(own, ({ lifeMs }) => lifeMs) ?? last;
-    const count = countOf(last, listed, ids, Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0), unitAt(now));
+    const minimum = Math.max(guard.min_up ?? 0, minUpOf(metadata) ?? 0);
+    const count = countOf(last, listed, ids, minimum, unitAt(now), now.has);
     const refusal = shortFailureOf(id, now.leaseMs - since.atLeaseMs, count, now.wallMs);
     if (refusal) return refusal;
     if (count.counting_total >= count.min_up) spared.add(need);

@@ -120,7 +120,14 @@ export class Drains {
     if (!needsNewTurn(settings, guard)) return null;
     if (removedAtMs === undefined || ids.some((each) => this.#catalog.headerOf(name, each)))
       return this.#shortfall(guard, name, ids);
-    const count = countOf(subject, this.#instancesOf(name), ids, guard.min_up, unitAt(this.#position));
+    const count = countOf(
+      subject,
+      this.#instancesOf(name),
+      ids,
+      guard.min_up,
+      unitAt(this.#position),
+      this.#position.has,
+    );
     return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
   }
 

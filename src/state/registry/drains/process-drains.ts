@@ -1,11 +1,13 @@
 /** Says which parts of a drain the ids of one process share. `shared/replicated/drains/processes.ts` says which ids those are. */
 
+import type { Capabilities } from '../../../shared/replicated/feature-levels.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
-import type { Instance } from '../../../shared/replicated/machine.ts';
+import type { CheckReport, ExpiryItem, Instance } from '../../../shared/replicated/machine.ts';
 import { type DrainHolder, holdersOf, inService } from '../../../shared/replicated/maintenance.ts';
 import { checkTargetsKey, replacingTargets } from '../../../shared/replicated/nodes/hosted-checks.ts';
 import { isSilence } from '../../../shared/replicated/nodes/nodes.ts';
 import type { Registration } from '../../../shared/replicated/records.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { heldOnlyBy, without } from './holders.ts';
 import { type ProcessIds, wasListedBefore } from './process-ids.ts';
 
@@ -120,6 +122,23 @@ export function hasJoinedRun(instance: Instance, others: readonly Instance[]): b
   const run = instance.maintenance?.run;
   if (!run || instance.registeredAtMs <= run.startedAtMs) return false;
   return others.some((each) => each.maintenance?.run?.id === run.id && wasListedBefore(each, instance));
+}
+
+/**
+ * Returns the items of an entry in the order in which they apply. The removal of the newest id of a process passes its
+ * drain on, and reads all other ids for that. So a batch that began with the newest id would take quadratic time.
+ */
+export function inOrderOfRemoval<Item extends ExpiryItem | CheckReport>(
+  items: readonly Item[],
+  catalog: ReadonlyCatalog,
+  has: Capabilities,
+): readonly Item[] {
+  const removesDrained = (item: Item): boolean =>
+    ('to' in item ? item.to === 'removed' : item.removes) &&
+    !!catalog.headerOfLease(item.leaseId)?.maintenance?.draining;
+  return has.orderedRemovals && items.some(removesDrained)
+    ? items.toSorted((one, other) => one.leaseId - other.leaseId)
+    : items;
 }
 
 function withoutSharedNote<Stored extends { readonly note?: string | undefined }>(stored: Stored): Stored {

@@ -34,7 +34,7 @@ export function shortfallFor(
   const instances = withoutLapsedTurns(listed, named, guard, now);
   // Only a restart stops the process. Other drains spare its newer ids, so those still count.
   const unit = !restart && unitAt(now) === 'processes' ? 'ids' : unitAt(now);
-  const shortfall = shortfallOf(instances, ids, min_up, unit);
+  const shortfall = shortfallOf(instances, ids, min_up, unit, now.has);
   if (!now.has.restartRuns) return omitLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   const own = instances.filter((each) => named.has(each.registration.id));
@@ -45,7 +45,7 @@ export function shortfallFor(
     const failedMs = failedMsOf(instance, now);
     if (instance.maintenance?.draining || isGuarded(instance) || failedMs >= shortFailureMs || spared.has(need))
       continue;
-    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now));
+    const count = countOf(unpackRegistration(instance.registration), instances, ids, min_up, unitAt(now), now.has);
     const refusal = shortFailureOf(instance.registration.id, failedMs, count, now.wallMs);
     if (refusal) return refusal;
     spared.add(need);
@@ -91,7 +91,7 @@ export function heldBy(
   now: Now,
 ): Shortfall {
   const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
-  const count = countOf(subject, instances, [subject.id], 0, unitAt(now));
+  const count = countOf(subject, instances, [subject.id], 0, unitAt(now), now.has);
   return { ...count, impossible: false, running, retry_in: secondsOf(rival.aliveUntilMs - now.leaseMs) };
 }
 

@@ -1,6 +1,6 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../shared/model/nodes/node-problems.ts';
-import { oneOfEachProcess } from '../../../shared/model/nodes/process-records.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import { oneOfEachProcess } from '../../../shared/replicated/drains/processes.ts';
 import { allEnvironments } from '../../../shared/replicated/environment-names.ts';
 import { isNodeInstance, nodeKey, standsForNodes } from '../../../shared/replicated/nodes/nodes.ts';
 import { useView } from '../../live/use-view.ts';

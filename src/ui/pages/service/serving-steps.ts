@@ -1,6 +1,6 @@
 import type { HistoryPage, PastChange } from '../../../shared/model/history.ts';
-import { findStandIns } from '../../../shared/model/nodes/process-records.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
+import { findRepeatedProcesses, findStandIns } from '../../../shared/replicated/drains/processes.ts';
 import type { InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { ServingStep } from '../../parts/marked-steps.ts';
 
@@ -35,7 +35,8 @@ function counterFor(
 ): (ids: ReadonlySet<string>) => number {
   const past = changes.toReversed().map(({ record }) => record as InstanceRecord);
   const latest = new Map([...past, ...instances].map((record) => [record.id, record]));
-  const standIns = new Map([...findStandIns([...latest.values()])].map(([own, other]) => [own.id, other.id]));
+  const processes = findRepeatedProcesses([...latest.values()]);
+  const standIns = new Map([...findStandIns(processes)].map(([own, other]) => [own.id, other.id]));
   return (ids) => (standIns.size > 0 ? new Set([...ids].map((id) => standIns.get(id) ?? id)).size : ids.size);
 }
 

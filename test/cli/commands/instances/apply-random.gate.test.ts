@@ -159,7 +159,12 @@ async function checkRecords(name: string): Promise<void> {
   const copies = records.map((record) => ({ ...record, name: `${name}-copy` }));
   const text = stringify([...edited, ...copies]);
   expect(await apply(text), text).toMatchObject({ code: 0 });
-  expect(await client.getInstances(name)).toEqual(edited.map((each) => ({ ...each, revision: expect.any(Number) })));
+  // The key of a process follows from the metadata.
+  const derived = ({ process }: InstanceRecord) => ({
+    revision: expect.any(Number),
+    process: process && expect.any(String),
+  });
+  expect(await client.getInstances(name)).toEqual(edited.map((each) => ({ ...each, ...derived(each) })));
   const settings = ({ id, draining, weight }: InstanceRecord) => ({ id, draining, weight });
   expect((await client.getInstances(`${name}-copy`)).map(settings)).toEqual(records.map(settings));
   expect((await apply(text)).out).toMatch(/^(unchanged \S+\n)+$/);

@@ -25,7 +25,7 @@ class PastChange(TypedDict):
     #: Earlier values of the fields in record.changed. None for a new instance. Keys: name, id, version, interfaces,
     #: metadata, ttl, status, last_heartbeat, registered_at, revision, lease_id, draining, weight, maintenance,
     #: permanent, checks, candidate, confirms_handover, leader, leader_token, source, datacenter, distance, warning,
-    #: presumed, consul_name, claims, shared_with, caller.
+    #: presumed, consul_name, process, claims, shared_with, caller.
     before: dict[str, Any] | None
     #: Number of changes that were combined into this one. The other fields are those of the latest.
     count: int

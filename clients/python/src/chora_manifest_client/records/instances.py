@@ -106,6 +106,9 @@ class ServiceRecord(TypedDict):
     presumed: NotRequired[str]
     #: The name in Consul's API in lower case, such as `pay_api`. Absent unless that differs from `name`.
     consul_name: NotRequired[str]
+    #: An opaque key that the ids of one process share. Absent unless the instance comes from Consul's API, and its
+    #: process can have several ids.
+    process: NotRequired[str]
     #: The environments that have this service or keep its name. Absent unless another environment than that of the
     #: instance does. claims, shared_with and caller can change while the revision of the record stays.
     claims: NotRequired[list[str]]

@@ -41,7 +41,7 @@ _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
     "lease_id", "draining", "weight", *OPTIONAL_FIELDS, "leader", "leader_token",
     "source", "datacenter", "distance", "maintenance", "warning", "presumed",
-    "consul_name", "claims", "shared_with", "caller",
+    "consul_name", "claims", "shared_with", "caller", "process",
 )  # fmt: skip
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}

@@ -101,6 +101,23 @@ function playRollback(recorder: Recorder, registrationOf: (version: number) => R
   }
 }
 
+/** A drain is refused beside a process whose earlier id has a warning, and whose newer id has no result yet. */
+export function playUncountedProcess(recorder: Recorder): void {
+  const [earlier, peer] = [registerAtMember('h1', 1), registerAtMember('h2', 1)];
+  const { name, id } = peer;
+  for (const [own, status] of [
+    [earlier, 'warning'],
+    [peer, 'passing'],
+  ] as const) {
+    recorder.send(register(own));
+    const { leaseId = 0, checks } = recorder.state.catalog.find(name, own.id) ?? {};
+    const report = { leaseId, position: 0, revision: checks?.[0]?.revision ?? 0, status, output: '', removes: false };
+    recorder.send({ type: 'report-checks', reports: [report] });
+  }
+  recorder.send(register(registerAtMember('h1', 2)));
+  recorder.send({ type: 'set-maintenance', name, id, draining: true, min_up: 1 });
+}
+
 export function playProcesses(recorder: Recorder): void {
   const random = new SeededRandom(1);
   for (const host of ['h1', 'h2']) recorder.send(register(registerAtAgent(host, null)));

@@ -11,7 +11,7 @@ import { leaveLargeRemains } from '../../../../process/releases/same-results/lar
 import { RandomCluster, smallLimits } from '../../../../process/releases/same-results/random-cluster.ts';
 import { RestartLog } from '../../restart-log.ts';
 import { playIncidents } from './incidents.ts';
-import { playProcesses } from './processes.ts';
+import { playProcesses, playUncountedProcess } from './processes.ts';
 import type { Recorder } from './recorder.ts';
 import { playSessions } from './sessions.ts';
 
@@ -138,6 +138,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'level-16-processes': directed(16, playProcesses),
   'level-16-repeated-holder': directed(16, playRepeatedHolder),
   'level-16-sessions': directed(16, playSessions),
+  'level-16-uncounted-process': directed(16, playUncountedProcess),
   'upgrades-to-15': upgrades(15),
   'upgrades-to-16': upgrades(16),
 };
