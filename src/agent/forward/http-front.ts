@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { type Duplex, duplexPair, pipeline } from 'node:stream';
 import { agentNamePrefix, remoteCallerMark } from '../../shared/listeners/agent-protocol.ts';
 import { HostCheck } from '../../shared/listeners/host-check.ts';
-import { isLocalRequest } from '../../shared/listeners/local-request.ts';
+import { type IncomingRequest, isLocalRequest } from '../../shared/listeners/local-request.ts';
 import { closeConnectionAfter, trustIntermediates } from '../../shared/listeners/node-internals.ts';
 import { servePlainClients } from '../../shared/listeners/plain-clients.ts';
 import {
@@ -160,7 +160,7 @@ export class HttpFront {
     response.once('close', end);
     try {
       const isFromOwnPage = checkCaller(hosts, request, kind);
-      const isLocal = isLocalRequest({ socket, header: (name) => request.headers[name]?.toString() }, this.#localScope);
+      const isLocal = isLocalRequest(asIncoming(request), this.#localScope);
       const via = this.#viaOf(request, isLocal);
       this.#requireRoom(kind);
       open.add(response);
@@ -300,6 +300,10 @@ export class HttpFront {
     await Promise.all(closed);
     clearTimeout(timer);
   }
+}
+
+function asIncoming({ socket, headers }: IncomingMessage): IncomingRequest {
+  return { socket, header: (name) => headers[name]?.toString(), headerNames: () => Object.keys(headers) };
 }
 
 function refuseLongHead(response: ServerResponse): void {

@@ -89,6 +89,7 @@ export class CallAuthorization implements Permissions {
     this.#arrival = {
       ...arrival,
       header: (name) => (name === 'authorization' ? `Bearer ${token}` : arrival.header(name)),
+      headerNames: () => arrival.headerNames(),
     };
   }
 

@@ -9,6 +9,8 @@ export interface IncomingRequest {
   readonly socket: Pick<Socket, 'remoteAddress' | 'localAddress'>;
   /** @param name in lower case */
   header(name: string): string | undefined;
+  /** Returns the names of all headers, in lower case. */
+  headerNames(): readonly string[];
 }
 
 /** What counts as local besides a direct request from loopback. */
@@ -20,7 +22,7 @@ export interface LocalScope {
 }
 
 /** Proxies add these headers, and `Via`. The values do not matter here, because the proxy's client can choose them. */
-const forwardingHeaders = [
+const forwardingHeaders: ReadonlySet<string> = new Set([
   'forwarded',
   'forwarded-for',
   'x-forwarded',
@@ -53,7 +55,7 @@ const forwardingHeaders = [
   'x-azure-clientip',
   'x-envoy-external-address',
   'x-envoy-internal',
-];
+]);
 
 /** A request that a proxy has forwarded is not local, even if the proxy runs on this machine. */
 export function isLocalRequest(request: IncomingRequest, { includes, allowsAgents = false }: LocalScope = {}): boolean {
@@ -64,5 +66,5 @@ export function isLocalRequest(request: IncomingRequest, { includes, allowsAgent
   if (!isOnLoopback && (remoteAddress === undefined || !includes?.(socket))) return false;
   const via = request.header('via');
   if (via !== undefined && !(allowsAgents && isViaLocalAgents(via))) return false;
-  return forwardingHeaders.every((name) => request.header(name) === undefined);
+  return !request.headerNames().some((name) => forwardingHeaders.has(name));
 }

@@ -262,7 +262,8 @@ describe('the service of the members', () => {
 });
 
 function caller(token: string | null, socket: Caller['socket'] = { remoteAddress: '10.0.0.2' }): Caller {
-  return { socket, header: (name) => (name === 'authorization' && token ? `Bearer ${token}` : undefined) };
+  const headers: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
+  return { socket, header: (name) => headers[name], headerNames: () => Object.keys(headers) };
 }
 
 test('the old and the new token are accepted while they are being replaced, and a cluster secret never is', () => {

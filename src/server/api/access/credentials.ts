@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../../shared/base/eventually.ts';
 import { memoize } from '../../../shared/base/memoize.ts';
+import type { IncomingRequest } from '../../../shared/listeners/local-request.ts';
 import type { TokenService } from '../../../shared/model/access/token-service.ts';
 import { enrolAgain } from '../../../shared/model/nodes/enrol-again.ts';
 import type { ReadLimit } from '../../../shared/replicated/access/read-limits.ts';
@@ -12,10 +13,8 @@ import { readLimitOf } from './limited-readers.ts';
 import { adminTokenOf, hasChecksum, hashOf, tokenPrefix } from './secrets.ts';
 
 /** The parts of a request that identify its caller. */
-export interface Caller {
+export interface Caller extends IncomingRequest {
   readonly socket: Pick<Socket, 'remoteAddress' | 'localAddress'> & { readonly encrypted?: boolean };
-  /** @param name in lower case */
-  header(name: string): string | undefined;
 }
 
 export type CredentialOptions = Pick<ApiOptions, 'authToken' | 'operator' | 'tokens' | 'issuers'>;

@@ -136,6 +136,7 @@ export class DnsServer {
       deadlineMs: Date.now() + waitMs,
       headBytes: packet.length,
       header: noHeader,
+      headerNames: () => [],
     };
     const call = new Call(this.#pipeline, arrival);
     const end = (response: Response) => {

@@ -201,6 +201,7 @@ export function arrivalOf(stream: ServerCall, isOneRequest: boolean): Arrival {
     socket,
     client,
     header: (name) => stream.header(name),
+    headerNames: () => stream.head.fields.map(({ name }) => name),
     requestId: requestIdFrom(stream.header(requestIdHeader)),
     arrivedMs: isOneRequest ? readMs : undefined,
     headBytes: headBytes(stream.head),

@@ -36,6 +36,10 @@ export class HttpArrival implements Arrival {
     const consulToken = name === 'authorization' && this.#headers['x-consul-token'];
     return consulToken ? `Bearer ${consulToken}` : this.#headers[name]?.toString();
   }
+
+  headerNames(): readonly string[] {
+    return Object.keys(this.#headers);
+  }
 }
 
 /**

@@ -64,6 +64,6 @@ test.each([
 ])("the checks of a caller on loopback with %o lose the rights of the member's machine: %s", (headers, isProxy) => {
   const access = new Access({ authToken: null });
   const header = (name: string) => new Map(Object.entries(headers)).get(name);
-  const caller = { socket: { remoteAddress: '::ffff:127.0.0.1' }, header };
+  const caller = { socket: { remoteAddress: '::ffff:127.0.0.1' }, header, headerNames: () => Object.keys(headers) };
   expect(access.sourceOf(caller, access.anonymous).isProxy).toBe(isProxy);
 });

@@ -53,7 +53,8 @@ test('each client of a proxy has its own ids, and is the default address', async
 test('the checks of a client keep the rights of an unknown machine', () => {
   const access = new Access({ authToken: null });
   const header = (name: string) => (name === 'x-forwarded-for' ? '10.0.1.1' : undefined);
-  const source = access.sourceOf({ socket: { remoteAddress: '10.9.9.9' }, header }, access.anonymous);
+  const caller = { socket: { remoteAddress: '10.9.9.9' }, header, headerNames: () => ['x-forwarded-for'] };
+  const source = access.sourceOf(caller, access.anonymous);
   expect(source).toMatchObject({ address: '10.9.9.9', isProxy: true });
 });
 
