@@ -16,7 +16,7 @@ async function durationsBeside(renewers: number, oneWayMs: number): Promise<numb
   onTestFinished(() => clock.during(cluster.stop(), 'The stop'));
   await clock.during(cluster.start(), 'The start');
   await clock.until(() => cluster.leading !== undefined, 'a leader');
-  const follower = cluster.member(ids.find((id) => cluster.member(id) !== cluster.leading) ?? '').registry;
+  const follower = cluster.member(ids.find((id) => id !== cluster.leading) ?? '').registry;
   const listed = Array.from({ length: renewers }, (_, at) => follower.register(record(`busy-${at}`)));
   await clock.during(Promise.all(listed), 'The registrations');
   cluster.network.deliveryRule = () => [oneWayMs];
