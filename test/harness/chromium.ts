@@ -6,15 +6,13 @@ import { type Browser, chromium } from 'playwright-core';
 const names = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 
 /** The path comes from `CHROMIUM_PATH` or the `PATH`. It is `null` if this machine has no such browser. */
-export const chromiumPath = process.env.CHROMIUM_PATH ?? findProgram(names);
-
-/** Only a browser that can have a window shows warnings about certificates. */
-export const fullChromiumPath = findProgram(names.slice(1));
-
-function findProgram(wanted: readonly string[]): string | null {
-  const directories = (process.env.PATH ?? '').split(delimiter);
-  return directories.flatMap((directory) => wanted.map((name) => join(directory, name))).find(isExecutable) ?? null;
-}
+export const chromiumPath =
+  process.env.CHROMIUM_PATH ??
+  (process.env.PATH ?? '')
+    .split(delimiter)
+    .flatMap((directory) => names.map((name) => join(directory, name)))
+    .find(isExecutable) ??
+  null;
 
 function isExecutable(path: string): boolean {
   try {
@@ -30,13 +28,13 @@ export const screens = {
   phone: { width: 390, height: 844 },
 } as const;
 
-export async function launchChromium(moreArgs: readonly string[] = [], path = chromiumPath): Promise<Browser> {
-  if (path === null) {
+export async function launchChromium(moreArgs: readonly string[] = []): Promise<Browser> {
+  if (chromiumPath === null) {
     throw new Error('Found no Chromium on the PATH. Install it, or set CHROMIUM_PATH to the path of the program.');
   }
   // Chromium looks for updates and other things on the internet unless it is told not to.
   const args = ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update'];
   // Without a language, which servers often lack, the first one fails to format numbers.
   const env = { ...process.env, LC_ALL: 'en_US.UTF-8' };
-  return chromium.launch({ executablePath: path, args: [...args, ...moreArgs], env });
+  return chromium.launch({ executablePath: chromiumPath, args: [...args, ...moreArgs], env });
 }

@@ -7,7 +7,7 @@ import { eventLoopUtilization } from 'node:perf_hooks';
 export const patienceMs = 25_000;
 
 /** How long a test waits for another process or a browser, which may first have to start on a busy machine. */
-export const processPatienceMs = 60_000;
+export const processPatienceMs = 20_000;
 
 interface WaitOptions {
   readonly what: string;

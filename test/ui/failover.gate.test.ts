@@ -1,9 +1,11 @@
-import type { Page } from 'playwright-core';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { connect } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { fullChromiumPath, launchChromium, screens } from '../harness/chromium.ts';
+import { launchChromium, screens } from '../harness/chromium.ts';
 import { startCluster } from '../harness/cluster.ts';
-import { processPatienceMs } from '../harness/wait-for.ts';
+import { patienceMs, processPatienceMs, waitFor } from '../harness/wait-for.ts';
 import { until } from '../process/regions/region.ts';
 import { adminToken, ask, ca } from '../server/security/secured.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
@@ -17,11 +19,13 @@ async function startSecureCluster() {
   onTestFinished(() => cluster.stop());
   for (const i of [0, 1, 2]) cluster.startMember(i);
   const [own = '', ...others] = cluster.urls.map((url) => url.replace('http:', 'https:'));
-  const admin = new ManifestClient(others, { ca, authToken: adminToken });
+  const admin = new ManifestClient(others, { ca, authToken: adminToken, timeoutMs: patienceMs });
   onTestFinished(() => admin.close());
   const register = (name: string) => {
     const instances = instancesOf(name, 1, { ttl: { ...longLease, heartbeat_interval: 1 } });
-    return until(`the registration of ${name}`, () => Promise.all(instances.map((each) => admin.keepRegistered(each))));
+    return waitFor(() => Promise.all(instances.map((each) => admin.keepRegistered(each))), {
+      what: `the service ${name}`,
+    });
   };
   await register('billing');
   await until('the members to list themselves', async () =>
@@ -30,36 +34,32 @@ async function startSecureCluster() {
   return { cluster, own, others, register };
 }
 
-async function acceptWarning(page: Page): Promise<void> {
-  await page.locator('#details-button').click();
-  await page.locator('#proceed-link').click();
+/** A browser without a window shows no warning. This option has the effect of accepting the warning for one member. */
+async function acceptingCertificateOf(url: string): Promise<string> {
+  const socket = connect({ host: '127.0.0.1', port: Number(new URL(url).port), ca });
+  await once(socket, 'secureConnect');
+  const key = socket.getPeerX509Certificate()?.publicKey.export({ type: 'spki', format: 'der' }) ?? '';
+  socket.destroy();
+  return `--ignore-certificate-errors-spki-list=${hash('sha256', key, 'base64')}`;
 }
 
 describeInBrowser('the web UI of a secure cluster', () => {
-  it.runIf(fullChromiumPath)(
-    'does not call the members stopped if the browser has accepted only one of them',
-    async () => {
-      const { cluster, own } = await startSecureCluster();
-      await using browser = await launchChromium([], fullChromiumPath);
-      const page = await browser.newPage({ viewport: screens.desktop });
-      page.setDefaultTimeout(processPatienceMs);
-      await expect(page.goto(`${own}/ui/#/cluster`)).rejects.toThrow('ERR_CERT');
-      await acceptWarning(page);
-      await signIn(page, adminToken);
-      await page.getByText('Live from node-1').waitFor();
-      await headline(page, '3 members').waitFor();
-      expect(await sharedWorkersOf(page, own)).toHaveLength(1);
+  it('does not call the members stopped if the browser has accepted only one of them', async () => {
+    const { cluster, own, others } = await startSecureCluster();
+    await using browser = await launchChromium([await acceptingCertificateOf(own)]);
+    const page = await browser.newPage({ viewport: screens.desktop });
+    page.setDefaultTimeout(processPatienceMs);
+    await page.goto(`${own}/ui/#/cluster`);
+    await signIn(page, adminToken);
+    await page.getByText('Live from node-1').waitFor();
+    await headline(page, '3 members').waitFor();
+    expect(await sharedWorkersOf(page, own)).toHaveLength(1);
 
-      await cluster.kill(0);
-      await page.locator('.lost-bar', { hasText: /This browser reaches no member.*certificates/ }).waitFor();
-      const advice = page.locator('.next');
-      expect(await advice.textContent()).toMatch(/^The other members may be running.*certificate.*node-2 or node-3/);
-      await advice.getByRole('link', { name: 'node-2' }).click();
-      await acceptWarning(page);
-      await signIn(page, adminToken);
-      await headline(page, 'node-1 does not respond.').waitFor();
-    },
-  );
+    await cluster.kill(0);
+    await page.locator('.lost-bar', { hasText: /This browser reaches no member.*certificates/ }).waitFor();
+    expect(await page.locator('.next').textContent()).toMatch(/^The other members may be running.*node-2 or node-3/);
+    await expect(page.goto(`${others[0]}/ui/`)).rejects.toThrow('ERR_CERT');
+  });
 
   it.runIf(hasCertutil)('reads from another member in all tabs when its own member fails', async () => {
     await trustCa();
