@@ -200,7 +200,7 @@ function Limits({ mayWrite }: { readonly mayWrite: boolean }) {
         <input name="read_services" placeholder="billing, shared-*" autocapitalize="none" />
       </label>
       <label class="field">
-        Environments of {mayWrite && 'its writes and of '}the readable services above (empty for all)
+        Environments that limit {mayWrite && 'its writes and '}the list above (empty for all)
         <input name="environments" placeholder="staging, development" autocapitalize="none" />
       </label>
       <label class="field">
