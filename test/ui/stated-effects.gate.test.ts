@@ -6,23 +6,24 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { Environment, RegistrationBody } from '../../src/shared/replicated/records.ts';
-import { freePorts } from '../harness/cluster.ts';
+import { type Cluster, freePorts, startCluster } from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { startAgent } from '../server/api/access/nodes/hosts.ts';
 import { adminToken } from '../server/security/secured.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
-import { longLease, startMemberWith } from './registry.ts';
+import { longLease } from './registry.ts';
 import { button, signIn } from './secured-ui.ts';
 
 const preview = 'pr-1-on-staging';
 const resolver = new Resolver({ timeout: patienceMs });
 const clients: ManifestClient[] = [];
-let member: Awaited<ReturnType<typeof startMemberWith>>;
+let cluster: Cluster;
+let url: string;
 let page: Awaited<ReturnType<typeof openUi>>;
 
 function clientIn(environment?: Environment): ManifestClient {
-  const client = new ManifestClient(member.url, { environment, timeoutMs: patienceMs });
+  const client = new ManifestClient(url, { environment, timeoutMs: patienceMs });
   clients.push(client);
   return client;
 }
@@ -61,10 +62,10 @@ async function lookUp(name: string, environment?: Environment): Promise<string |
 }
 
 const passingInConsul = async (name: string): Promise<number> =>
-  (await call(member.url, 'GET', `/v1/health/service/${name}?passing`)).body.length;
+  (await call(url, 'GET', `/v1/health/service/${name}?passing`)).body.length;
 
-const put = (path: string, body: string) => fetch(`${member.url}/v1/${path}`, { method: 'PUT', body });
-const open = (path: string) => page.goto(`${member.url}/ui/#${path}`);
+const put = (path: string, body: string) => fetch(`${url}/v1/${path}`, { method: 'PUT', body });
+const open = (path: string) => page.goto(`${url}/ui/#${path}`);
 const dialog = () => page.getByRole('dialog');
 const expectedNumber = () => page.getByLabel('Instances that should serve');
 
@@ -77,10 +78,12 @@ async function confirm(label: string, ...statements: readonly (string | RegExp)[
 describeInBrowser('the effects that a dialog states', () => {
   beforeAll(async () => {
     const [port] = await freePorts(1);
-    member = await startMemberWith([], { 'dns-port': `${port}`, anonymous: 'write' });
+    // Only a member in a process of its own can probe checks.
+    cluster = await startCluster({ nodes: 1, env: { MANIFEST_DNS_PORT: `${port}`, MANIFEST_ANONYMOUS: 'write' } });
+    url = cluster.urls[0] ?? '';
     resolver.setServers([`127.0.0.1:${port}`]);
     for (const environment of ['production', 'staging'] as const) await keep('other', environment.length, environment);
-    page = await openUi(member.url);
+    page = await openUi(url);
     await button(page, 'Sign in').click();
     await signIn(page, adminToken);
     await button(page, 'Sign out').waitFor();
@@ -91,7 +94,7 @@ describeInBrowser('the effects that a dialog states', () => {
   });
   afterAll(async () => {
     for (const client of clients) client.close();
-    await member[Symbol.asyncDispose]();
+    await cluster.stop();
   });
 
   it('hold for a weight, a drain and its end', async () => {
@@ -135,7 +138,7 @@ describeInBrowser('the effects that a dialog states', () => {
     // A member refuses checks until its process for probes has started.
     await waitFor(() => keep('checked', 1, undefined, { interfaces, checks }), { what: 'the registration' });
     await keep('checked', 2);
-    await member.client.setMaintenance({ name: 'checked', id: 'checked-1', draining: true });
+    await clientIn().setMaintenance({ name: 'checked', id: 'checked-1', draining: true });
     expect(await hostsInDns('checked')).toEqual([2]);
     await open('/services/checked?instance=checked-1');
     await button(page, 'Deregister checked-1').click();
@@ -183,7 +186,7 @@ describeInBrowser('the effects that a dialog states', () => {
 
   it('hold for an expected number, which the dialog, the page and the list then show', async () => {
     for (const host of [1, 2, 3]) await keep('mail', host, 'production');
-    await member.client.setMaintenance({ name: 'mail', id: 'mail-3', draining: true });
+    await clientIn().setMaintenance({ name: 'mail', id: 'mail-3', draining: true });
     await open('/services/mail');
     await button(page, 'Set expected number').click();
     await expectedNumber().fill('5');
@@ -197,7 +200,7 @@ describeInBrowser('the effects that a dialog states', () => {
   });
 
   it('hold for a node with services in two environments, whose page counts both and names who drained it', async () => {
-    const agent = await startAgent(member.url, 'h1');
+    const agent = await startAgent(url, 'h1');
     for (const [Name, environment] of [
       ['shop', 'production'],
       ['demo', 'staging'],
@@ -239,7 +242,7 @@ describeInBrowser('the effects that a dialog states', () => {
     const session = await put('session/create', '{"Name":"vault","TTL":"1h","Behavior":"delete"}');
     const { ID } = (await session.json()) as { ID: string };
     for (const key of [`app/locked?acquire=${ID}`, 'app/a', 'app/b/c', 'app/b/d', 'apple']) await put(`kv/${key}`, '1');
-    const keys = async () => (await call(member.url, 'GET', '/v1/kv/?keys')).body;
+    const keys = async () => (await call(url, 'GET', '/v1/kv/?keys')).body;
     await open('/locks');
     await button(page, 'End vault').click();
     await confirm('End session', 'All keys that the session has locked are deleted.');
@@ -261,7 +264,7 @@ describeInBrowser('the effects that a dialog states', () => {
     await page.getByLabel(/^Readable services/).fill('*');
     await button(page, 'Create token').click();
     const authToken = String(await page.locator('.new-token code').textContent());
-    using client = new ManifestClient(member.url, { authToken, timeoutMs: patienceMs });
+    using client = new ManifestClient(url, { authToken, timeoutMs: patienceMs });
     const read = async (environment: Environment) => (await client.list({ services: ['other'], environment })).length;
     expect([await read('staging'), await read('production')]).toEqual([1, 0]);
 
