@@ -52,7 +52,7 @@ test('each gRPC response that has fields is compared with a schema (scripts/docs
     .map(({ responseType }) => schema.lookupType(`manifest.v1.${responseType}`))
     .filter(({ name, fieldsArray }) => fieldsArray.length > 0 && !schemaOfMessage[name]);
   // These messages only wrap other messages for a stream.
-  expect(responses.map(({ name }) => name)).toEqual(['HeartbeatStreamResponse', 'WatchResponse']);
+  expect(responses.map(({ name }) => name)).toEqual(['WatchResponse', 'HeartbeatStreamResponse']);
 });
 
 test.each([
