@@ -8,7 +8,7 @@ import { v8Flags } from './test/harness/v8-flags.ts';
 import { patienceMs, processPatienceMs } from './test/harness/wait-for.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { renamedEnvironments } from './test/renamed-environments.ts';
-import { background, isolated, underLoad } from './test/suites.ts';
+import { background, isolated, timed, underLoad } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
@@ -73,6 +73,8 @@ const reporters = ['default', new SlowestFiles()];
  */
 const afterOthers = { ...processOptions, maxWorkers: processWorkers, sequence: { groupOrder: 1 } };
 
+const lastAndAlone = { ...processOptions, globalSetup: [], maxWorkers: 1, sequence: { groupOrder: 2 } };
+
 /** The long runs have few projects: Vitest ends a worker when the next file belongs to another one. */
 function optionsOf(mode: string) {
   switch (mode) {
@@ -93,11 +95,7 @@ function optionsOf(mode: string) {
           project('unit', { ...builtOptions, maxWorkers }, [gateTests], [withProcesses, ...isolated, ...background]),
           isolatedProject(isolated, { maxWorkers }),
           project('process', afterOthers, ['test/{process,ui}/**/*.gate.test.ts'], [...background, ...underLoad]),
-          project(
-            'load',
-            { ...processOptions, globalSetup: [], maxWorkers: 1, sequence: { groupOrder: 2 } },
-            underLoad,
-          ),
+          project('load', lastAndAlone, underLoad),
         ],
       };
     }
@@ -113,7 +111,8 @@ function optionsOf(mode: string) {
       const env = { TEST_LONG: 'true' };
       const unit = unitProject({ ...builtOptions, testTimeout: 300_000, env });
       const alone = isolatedProject(isolated, { env });
-      return { projects: [unit, alone, project('process', { ...afterOthers, env }, [withProcesses])] };
+      const processes = project('process', { ...afterOthers, env }, [withProcesses], timed);
+      return { projects: [unit, alone, processes, project('timed', { ...lastAndAlone, env }, timed)] };
     }
     // `npm run check` chooses among these tests, none of which needs a build.
     case 'quick':

@@ -49,6 +49,8 @@ export const background: readonly string[] = [
  */
 export const underLoad: readonly string[] = [
   'test/process/cluster/faults.gate.test.ts',
-  'test/process/cluster/short-chaos.long.test.ts',
   'test/process/released-packages/rolling-upgrade.gate.test.ts',
 ];
+
+/** These long tests limit the real time that a command takes, so the long checks run them last, one at a time. */
+export const timed: readonly string[] = ['test/process/cluster/short-chaos.long.test.ts'];

@@ -52,6 +52,9 @@ jobs:
             command: RAFT_FUZZ_SEED=$((GITHUB_RUN_NUMBER * 500)) RAFT_FUZZ_SEEDS=500 npx vitest run test/consensus/raft/fuzz.gate.test.ts
           - name: clients
             command: npm run tool -- simulate:clients 24 "$GITHUB_RUN_NUMBER"
+          # Only a run without a time limit fails if a fault has not happened.
+          - name: chaos, each fault once
+            command: npm run chaos -- --seed "once-$GITHUB_RUN_NUMBER"
           - name: chaos
             command: npm run chaos -- --minutes 30 --seed "night-$GITHUB_RUN_NUMBER"
           - name: known bugs
