@@ -96,7 +96,9 @@ export class SelfRegistration {
     try {
       await this.#registry.deregister(this.#target, { timeoutMs, isMember: true });
     } catch (error) {
-      this.#logger.info({ err: error }, 'could not deregister this member; its instance will expire');
+      // The last members of a cluster that stops have no leader, so a refusal is routine and gets no stack trace.
+      const details = error instanceof RegistryError ? { reason: error.message } : { err: error };
+      this.#logger.info(details, 'could not deregister this member; its instance will expire');
     }
   }
 }

@@ -145,6 +145,19 @@ test('a member that stops while its registration is under way leaves the list to
   expect(registry.calls).toHaveLength(2);
 });
 
+test('a member that stops without a leader logs the reason, and no stack trace', async () => {
+  const lines: unknown[] = [];
+  const logger = pino({ base: null, timestamp: false }, { write: (line) => lines.push(JSON.parse(line)) });
+  const self = { nodeId: 'n1', version: '1.2.3', heartbeatIntervalMs: 10_000, restAddress: '', grpcAddress: '' };
+  const registration = new SelfRegistration(registry.service, self, clock, logger);
+  registry.failure = new RegistryError('service_unavailable', 'No leader.');
+  registration.start();
+  await registration.stop(1_000);
+  expect(lines).toEqual([
+    { level: 30, reason: 'No leader.', msg: 'could not deregister this member; its instance will expire' },
+  ]);
+});
+
 test('a member that cannot leave the list stops all the same, and asks only once', async () => {
   const registration = starting();
   await clock.pass(100);
