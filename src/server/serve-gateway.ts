@@ -59,6 +59,7 @@ export async function serveGateway(
     locks: client.servedLocks,
     sources: client.servedSources,
     whoAmI: (options) => client.whoAmI(options),
+    readiness: (options) => client.readiness(options),
     // The gateway checks no tokens. It forwards them, and the members check them.
     authToken: null,
     passTokenOn: true,

@@ -121,7 +121,24 @@ export class Channel {
   }
 
   #callNow<Response>(name: string, request: unknown, options: CallOptions): Promise<Response> {
-    const { path, requestSerialize, responseDeserialize } = methods[name] as MethodDefinition<unknown, Response>;
+    return this.#send(methods[name] as MethodDefinition<unknown, Response>, request, options);
+  }
+
+  /** Calls a method that is not in Manifest's protobuf files. It sends no token. */
+  callForeign<Response>(
+    method: MethodDefinition<unknown, Response>,
+    request: unknown,
+    timeoutMs: number,
+  ): Promise<Response> {
+    return this.#send(method, request, { timeoutMs });
+  }
+
+  #send<Response>(
+    method: MethodDefinition<unknown, Response>,
+    request: unknown,
+    options: CallOptions,
+  ): Promise<Response> {
+    const { path, requestSerialize, responseDeserialize } = method;
     const { signal, timeoutMs } = options;
     const connection = this.#connectionForCall();
     const decode = (bytes: Buffer): Response | Promise<Response> =>

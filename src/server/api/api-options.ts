@@ -13,6 +13,7 @@ import type {
   CallOptions,
   ClusterService,
   ClusterStatus,
+  HealthReport,
   MemberDirectory,
   ServedRegistry,
 } from '../../shared/model/service.ts';
@@ -25,11 +26,15 @@ import type { ApiMetrics } from './metrics/api-metrics.ts';
 
 export type { Invitation } from '../../shared/model/responses/cluster.ts';
 
+export type Readiness = Pick<HealthReport, 'status' | 'reason'>;
+
 /** The options that the REST server and the gRPC server share. */
 export interface ApiOptions {
   readonly registry: ServedRegistry;
   /** Only a member has `briefStatus`, which skips the diagnosis, and `directory`, which costs less still. */
   readonly cluster: ClusterService & { briefStatus?(): ClusterStatus; directory?(): MemberDirectory };
+  /** Only a gateway has this function. A member is ready while its health report says that it is healthy. */
+  readonly readiness?: ((options: CallOptions) => Promise<Readiness>) | undefined;
   /** Serves the locks. Without this service, requests about locks get `not_found`. */
   readonly locks?: LockService | undefined;
   /** Serves the sources. Without this service, requests about sources get `not_found`. */

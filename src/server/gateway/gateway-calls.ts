@@ -38,9 +38,11 @@ import {
   parseMaintenance,
   parseResignation,
 } from '../../shared/replicated/validation/validation.ts';
+import type { Readiness } from '../api/api-options.ts';
 import { throwIfDenied } from '../api/operations.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
 import { gatewayLocks } from './gateway-locks.ts';
+import { gatewayReadiness } from './gateway-readiness.ts';
 import { gatewaySources } from './gateway-sources.ts';
 import { callingMembers, gatewayTransport } from './gateway-transport.ts';
 import { LeaseGuard } from './lease-guard.ts';
@@ -186,6 +188,10 @@ export class GatewayCalls extends RegistryCalls {
       this.#records.get(result) ?? processScheduler.inSlices(this.#decoded.decoding(key, result.instances), { client });
     this.#records.set(result, records);
     return fromQueryResponse(result, await records);
+  }
+
+  readiness(options: ServedOptions): Promise<Readiness> {
+    return gatewayReadiness(this.attempts, this.health(options));
   }
 
   /** Returns the identity that the members give to the token of the request. */

@@ -9,7 +9,7 @@ import type { CallOptions } from '../../shared/model/service.ts';
 const longResponseBytes = 16 * 1024;
 
 /** A member as the gateway sees it: with the methods of `manifest.v1.Gateway`. */
-interface GatewayMember extends RemoteMember {
+export interface GatewayMember extends RemoteMember {
   readonly channel: Channel;
 }
 

@@ -5,6 +5,7 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { adminTokenOf } from '../../../src/server/api/access/secrets.ts';
 import { Cluster, clusterSecret, fastProgram, freePorts } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { startProgram, temporaryDirectory } from '../programs/program.ts';
@@ -18,7 +19,7 @@ function isHealthy(service: string, port = 0): boolean {
 }
 
 test.for(['false', 'true'])(
-  'with MANIFEST_SECURE=%s, a member is healthy only with a majority, and the gateway only with a member',
+  'with MANIFEST_SECURE=%s, the members and the gateway are healthy only with a majority',
   async (MANIFEST_SECURE, { onTestFinished }) => {
     const cluster = await Cluster.start({ manual: true, env: { MANIFEST_SECURE } });
     onTestFinished(() => cluster.stop());
@@ -45,11 +46,25 @@ test.for(['false', 'true'])(
     cluster.startMember(0);
     await untilAlive(memberPort);
     expect(healthOfMembers()).toEqual([false, false, false]);
+    // The gateway gives this reason only while it has not reached the member.
+    const readiness = async () => (await fetch(`http://127.0.0.1:${gatewayPort}/readyz`)).text();
+    await expect.poll(readiness).not.toContain(cluster.grpcAddresses[0]);
+    expect(isHealthy('gateway', gatewayPort)).toBe(false);
 
     cluster.startMember(1);
     cluster.startMember(2);
     await expect.poll(healthOfMembers, { interval: 500 }).toEqual([true, true, true]);
     await expect.poll(() => isHealthy('gateway', gatewayPort), { interval: 500 }).toBe(true);
+
+    // The gateway prefers a random member, so each is drained in turn. This loop has no CA for a secured cluster.
+    for (const { id, rest } of MANIFEST_SECURE === 'false' ? cluster.members : []) {
+      const headers = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
+      const send = async (method: string) =>
+        (await fetch(`http://127.0.0.1:${rest}/v1/cluster/drained/${id}`, { method, headers })).status;
+      await expect.poll(() => send('PUT')).toBe(204);
+      await expect.poll(readiness).toBe('ready\n');
+      await expect.poll(() => send('DELETE')).toBe(204);
+    }
   },
 );
 

@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { single } from '../../../shared/model/queries/queries.ts';
-import type { HealthReport } from '../../../shared/model/service.ts';
 import { parseName } from '../../../shared/model/validation/instance-requests.ts';
 import { RegistryError } from '../../../shared/replicated/errors.ts';
+import type { Readiness } from '../api-options.ts';
 import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
@@ -79,18 +79,11 @@ export const clusterRoutes: readonly Route[] = [
 /**
  * Returns the health report. A gateway that cannot reach a member reports `unhealthy`, with the error as the reason.
  */
-async function readHealth(
-  { call }: RestRequest,
-  operation: typeof operations.health,
-): Promise<Pick<HealthReport, 'status' | 'reason'>> {
+async function readHealth({ call }: RestRequest, operation: typeof operations.readiness): Promise<Readiness> {
   try {
     return await call.run(operation, undefined);
   } catch (error) {
-    if (!(error instanceof RegistryError)) throw error;
-    if (error.code === 'unauthorized' && operation === operations.health) throw error;
-    // A readiness probe has no token, and a gateway has none of its own. The refusal still shows that a member
-    // responds.
-    if (error.code === 'unauthorized') return { status: 'healthy' };
+    if (!(error instanceof RegistryError) || error.code === 'unauthorized') throw error;
     return { status: 'unhealthy', reason: error.message };
   }
 }
