@@ -1,3 +1,4 @@
+import { hasGlobalDispatcher } from '../calls/dispatchers.ts';
 import { Ending } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
 import { AttemptClock } from './attempt-clock.ts';
@@ -40,7 +41,7 @@ export class FetchAttempt {
     if (isTimed) this.#clock = new AttemptClock(limitMs, () => this.#expire(`did not respond within ${limitMs} ms`));
     if (this.#mustMoveOn) this.#askLater(this.#mustMoveOn);
     // Without a time limit and without TLS, the code of an error shows whether the request was sent.
-    if (!isBrowser && (isTimed || !this.#url.startsWith('http:'))) {
+    if (!isBrowser && (isTimed || !this.#url.startsWith('http:')) && (init.dispatcher || hasGlobalDispatcher())) {
       this.#dispatcher = new ObservingDispatcher(init.dispatcher, this.#clock);
       Object.assign(init, { dispatcher: this.#dispatcher });
     }

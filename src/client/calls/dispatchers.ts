@@ -15,6 +15,15 @@ const globalKeys = {
 
 const globals = globalThis as unknown as Record<symbol, Dispatcher | undefined>;
 
+/**
+ * Whether this code can pass a request on to the global dispatcher. Jest runs a program in a context that has the `fetch` of
+ * Node.js without that dispatcher, and other runtimes have none.
+ */
+export function hasGlobalDispatcher(): boolean {
+  // Node.js creates the dispatcher when a program first reads a class of `fetch`.
+  return typeof Response === 'function' && globals[globalKeys.onRequestStart] !== undefined;
+}
+
 /** Returns the global dispatcher for this form of handler. */
 function globalFor(handler: unknown): Dispatcher {
   const key = 'onRequestStart' in Object(handler) ? globalKeys.onRequestStart : globalKeys.onConnect;

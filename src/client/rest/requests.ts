@@ -4,7 +4,7 @@ import { datesAdvice } from '../../shared/base/trust.ts';
 import type { CallOptions, ServedOptions } from '../../shared/model/service.ts';
 import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../shared/replicated/errors.ts';
 import { untrustedCodes } from '../calls/call-errors.ts';
-import { memberDispatcher } from '../calls/dispatchers.ts';
+import { hasGlobalDispatcher, memberDispatcher } from '../calls/dispatchers.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { crossesNetworkInClear, PlaintextGuard, servesPlaintext, tlsQuestion } from '../calls/plaintext-guard.ts';
@@ -117,11 +117,10 @@ export async function request(url: string, rest: OutgoingRequest, options: Fetch
  */
 const uncached = { cache: 'no-store' } as const;
 
-/** Only the `fetch` of Node.js takes a dispatcher. */
-const dispatching: object = globalThis.process ? { dispatcher: memberDispatcher } : {};
+const dispatching = (): object => (hasGlobalDispatcher() ? { dispatcher: memberDispatcher } : {});
 
 /** A member never redirects. A redirect comes from another server, for example to a login page. */
-const withFetch: HttpClient = (url, sent) => fetch(url, { ...sent, redirect: 'manual', ...uncached, ...dispatching });
+const withFetch: HttpClient = (url, sent) => fetch(url, { ...sent, redirect: 'manual', ...uncached, ...dispatching() });
 
 /** The process remembers the answers of at least half of this many addresses. */
 const maxGuards = 1_000;
