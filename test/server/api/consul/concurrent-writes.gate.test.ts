@@ -88,3 +88,10 @@ test('a record that is sent back does not undo a change of its hidden password',
     expect((await storedAt(member, 'db')).at(-1)).toMatchObject(at('new'));
   }
 });
+
+test('all workers of a server can register its service at the same moment', async () => {
+  const { send, records } = await start();
+  const register = (pid: number) => send('PUT', 'agent/service/register', { Name: 'web', Meta: { pid: `${pid}` } });
+  await Promise.all(Array.from({ length: 32 }, (_, pid) => register(pid)));
+  expect(await records('web')).toHaveLength(1);
+});
