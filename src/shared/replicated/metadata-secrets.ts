@@ -10,7 +10,10 @@ const isContainer = (value: unknown): value is Readonly<Record<string, unknown>>
   typeof value === 'object' && value !== null;
 
 const beginsWithUrl = /^(?:jdbc:|[a-z][a-z\d+.:-]{0,63}:\/\/)/i;
-const urlInText = /(?<![a-z\d+.-])[a-z][a-z\d+.-]{0,63}:\/\/\S+/gi;
+const scheme = String.raw`[a-z][a-z\d+.-]{0,63}://`;
+
+/** A URL ends at a space. In a text with JSON, it ends at its closing quote. */
+const urlInText = new RegExp(String.raw`(?<=(["']))${scheme}\S*?(?=\1[,:\]}])|(?<![a-z\d+.-])${scheme}\S+`, 'gi');
 
 const mayHaveUrl = (text: string): boolean => text.includes('://') || text.startsWith('jdbc:');
 

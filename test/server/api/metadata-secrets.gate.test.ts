@@ -75,3 +75,15 @@ test("a service and a node of Consul's API keep their latest secrets when they a
     compat: { consul: { meta, external: { meta: { admin: urlWith('of-node') } } } },
   });
 });
+
+test.each([
+  (password: string) =>
+    JSON.stringify({ docs: 'https://wiki.example', owner: 'ops@example.com', db: urlWith(password) }),
+  (password: string) => JSON.stringify([`http://web:80?token=${password}`, 'http://web:81', 'ops@example.com']),
+  (password: string) => `{'hook': 'https://ci/run?token=${password}', 'team': 'shop'}`,
+])('a text with JSON keeps all but the secrets of its URLs (%#)', async (textWith) => {
+  const { send, read } = await start();
+  await send('PUT', 'agent/service/register', { Name: 'db', Port: 80, Meta: { config: textWith('hush') } });
+  const [{ ServiceMeta }] = await read('catalog/service/db');
+  expect(ServiceMeta.config).toBe(textWith('(hidden)'));
+});
