@@ -55,6 +55,10 @@ export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
   'Only the current holder changes a source': ['test/state/registry/sources/sources.gate.test.ts'],
   'Copies from other regions change no default read or watch': ['test/process/regions/three-regions.gate.test.ts'],
   'All members have the same state': ['test/process/cluster/faults.gate.test.ts'],
+  "Explanations, unlike states, can differ after a member's restart": [
+    'test/member/service/call-reports.gate.test.ts',
+    'test/projections/roster/members.test.ts',
+  ],
   'A backup has the state at one revision': ['test/process/recovery/backup.gate.test.ts'],
   'Members join, leave and rejoin without the loss of a write': [
     'test/process/cluster/membership.gate.test.ts',
