@@ -10,6 +10,7 @@ import { callerWaitMs } from '../../../src/agent/services/member-calls.ts';
 import { hostedPath } from '../../../src/shared/model/nodes/hosted.ts';
 import { maxHostedChecks } from '../../../src/shared/replicated/nodes/hosted-checks.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { storedAt } from '../../server/api/dns/dns-member.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 
@@ -30,6 +31,20 @@ const started = (config = {}) => new TestHost(member, config).start();
 const writesOf = (host: TestHost) => host.sent.filter(({ path }) => path === hostedPath);
 
 describe('the members', () => {
+  test('get the password in the Meta of a service that was read and sent back, also after a restart', async () => {
+    const host = await started();
+    const urlWith = (password: string, server = 'broker') => `amqp://app:${password}@${server}/`;
+    const register = (Meta: object) => host.put('service/register', { Name: 'queue', Port: 80, Meta });
+    await register({ url: urlWith('hush') });
+    await host.restart();
+    const { Meta } = await host.get('service/queue');
+    expect(Meta).toEqual({ url: urlWith('(hidden)') });
+    expect(await register({ ...Meta, zone: 'b' })).toBe(200);
+    expect(await register({ url: urlWith('(hidden)', 'other') })).toBe(400);
+    await host.settle();
+    expect(await storedAt(member.member, 'queue')).toMatchObject([{ metadata: { url: urlWith('hush'), zone: 'b' } }]);
+  });
+
   test('get the node first, then the services of files and requests, and only changes of status', async () => {
     const host = await started({ services: [inFile({ Name: 'pg' })], checks: [inFile({ Name: 'disk', TTL: '1h' })] });
     expect(writesOf(host)[0]?.body).toMatchObject({ service: null });

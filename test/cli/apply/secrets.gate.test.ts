@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import type { ListingView } from '../../../src/shared/model/consul/compat-service.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import { startMember } from '../../server/api/dns/dns-member.ts';
+import { startMember, storedAt } from '../../server/api/dns/dns-member.ts';
 import { run } from '../command-line.ts';
 
 const interfaces = { REST: 'http://10.0.0.1:80/?v=2', SQL: 'postgres://app:hush@10.0.0.1:5432/shop' };
@@ -74,6 +74,24 @@ test('healthy: a password that is written into a record is stored', async () => 
   const SQL = interfaces.SQL.replace('hush', 'new');
   await apply({ ...(await read()), interfaces: { ...interfaces, SQL } });
   expect(await stored()).toEqual([SQL, target]);
+});
+
+test('a URL in the metadata keeps its password until a file or a record has another one', async () => {
+  const { apply, member, read } = await start();
+  const dsnWith = (password: string, host = 'db') => ({ dsn: `postgres://app:${password}@${host}/shop` });
+  const stored = async () => (await storedAt(member, 'db'))[0]?.metadata;
+  const file = { ...entry, metadata: dsnWith('hush') };
+  await apply(file);
+  for (const body of [file, await read()]) expect((await apply(body)).out).toBe('unchanged db/db\n');
+  expect((await apply({ ...(await read()), version: '2.0.0' })).out).toBe('changed db/db: version\n');
+  expect((await apply({ ...(await read()), metadata: dsnWith('(hidden)', 'other') })).err).toContain('metadata.dsn');
+  expect([(await read()).metadata, await stored()]).toEqual([dsnWith('(hidden)'), dsnWith('hush')]);
+  const { out } = await apply({ ...file, metadata: dsnWith('hush', 'other') }, '--dry-run');
+  expect(out).toContain('-> "postgres://app:(hidden)@other/shop"');
+  await apply({ ...(await read()), metadata: dsnWith('of-record') });
+  expect(await stored()).toEqual(dsnWith('of-record'));
+  await apply({ ...file, metadata: dsnWith('of-file') });
+  expect(await stored()).toEqual(dsnWith('of-file'));
 });
 
 test('healthy: a kept instance registers again with its secrets after an update', async () => {
