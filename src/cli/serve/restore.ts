@@ -76,7 +76,7 @@ const removalTitles: Readonly<Record<Removal['kind'], string>> = {
 };
 
 /** Lists how the restored cluster differs from the lost one. */
-export function differencesOf({ path, backup, damage, removals, knownUntilMs, skipped }: RestoreSource): string {
+export function differencesOf({ file, backup, damage, removals, knownUntilMs, skipped }: RestoreSource): string {
   const { wallMs } = backup.header;
   const age = formatDuration(Math.max(0, Date.now() - wallMs) / 1_000);
   const removed = Object.entries(removalTitles).flatMap(([kind, title]) => {
@@ -85,7 +85,7 @@ export function differencesOf({ path, backup, damage, removals, knownUntilMs, sk
   });
   const lines = [
     ...(damage ? [damage] : []),
-    `The data is from ${formatTimestamp(wallMs)}, ${age} ago (${path}). Later keys, tokens and drains are lost.`,
+    `The data is from ${formatTimestamp(wallMs)}, ${age} ago (${file.path}). Later keys, tokens and drains are lost.`,
     ...skipped.map((each) => `${each} is newer, but cannot be read.`),
     ...removed,
     `If you have deleted or limited a token, or ended a drain, after ${formatTimestamp(knownUntilMs)}, do so again.`,

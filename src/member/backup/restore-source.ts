@@ -23,7 +23,7 @@ import {
 import { applyRemovals, type Removal } from './later-removals.ts';
 
 export interface RestoreSource {
-  /** The backup file or the data directory that was chosen. */
+  /** The backup file or the data directory that was chosen. If a backup replaces a damaged log, `file` has its path. */
   readonly path: string;
   /** Describes the chosen data as it was saved. */
   readonly backup: Backup;
@@ -61,11 +61,12 @@ export async function readRestoreSource(
   guard?: ReadGuard,
 ): Promise<RestoreSource> {
   const skipped = new Set<string>();
-  const chosen = await choose(path, skipped, guard);
-  const { backup } = chosen;
-  const folders = new Set([...(isDataDirectory(chosen.path) ? [] : [dirname(chosen.path)]), ...places]);
+  const named = await choose(path, skipped, guard);
+  const folders = new Set([...(isDataDirectory(named.path) ? [] : [dirname(named.path)]), ...places]);
   const others: Candidate[] = [];
-  for (const folder of folders) if (folder !== chosen.path) others.push(...(await candidatesIn(folder, guard)));
+  for (const folder of folders) if (folder !== named.path) others.push(...(await candidatesIn(folder, guard)));
+  const chosen = named.damage ? await orLaterBackup(named, others, skipped) : named;
+  const { backup } = chosen;
   const { foundingRevision, appliedIndex, wallMs } = backup.header;
   const newer = others.filter(({ header }) =>
     header.foundingRevision === foundingRevision ? header.appliedIndex > appliedIndex : header.wallMs > wallMs,
@@ -84,7 +85,7 @@ export async function readRestoreSource(
     const chunks = encodeCapture(inOneGo(state.capturing()));
     const origin = backup.origin ?? { clusterId: '', clusterIdentity: null };
     const parts = encodeSnapshotFile({ ...backup.meta, index: state.appliedIndex }, chunks, origin);
-    file = inMemory(chosen.path, Buffer.concat([...parts]));
+    file = inMemory(file.path, Buffer.concat([...parts]));
   }
   return { path: chosen.path, backup, file, damage: chosen.damage, removals, knownUntilMs, skipped: [...skipped] };
 }
@@ -116,6 +117,20 @@ async function choose(path: string, skipped: Set<string>, guard?: ReadGuard): Pr
   throw new BackupError(
     `No backup of the newest cluster in ${path} can be restored. To see why, name one of them, such as ${newest[0].path}.`,
   );
+}
+
+/** A backup has only committed entries. If it ends after the intact part of a log, it lacks no write that this part has acknowledged. */
+async function orLaterBackup(damaged: Chosen, others: readonly Candidate[], skipped: Set<string>): Promise<Chosen> {
+  const { foundingRevision, appliedIndex } = damaged.backup.header;
+  const isLater = ({ path, header }: Candidate): boolean =>
+    !isDirectory(path) && header.foundingRevision === foundingRevision && header.appliedIndex > appliedIndex;
+  const later = await firstThatWorks(byCluster(others.filter(isLater)).flat(), skipped, async (each) => {
+    const file = await each.open();
+    return { file, backup: await verifyForRestore(file) };
+  });
+  if (!later) return damaged;
+  const replacement = `${later.file.path} reaches entry ${later.backup.header.appliedIndex}, so it is restored instead.`;
+  return { ...damaged, ...later, damage: `${damaged.damage} ${replacement}` };
 }
 
 /** Groups the candidates by their cluster. The newest cluster, and the newest data of each cluster, come first. */

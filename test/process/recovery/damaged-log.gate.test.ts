@@ -1,12 +1,13 @@
 /** Whatever part of a lone member's log is damaged, its intact part can be saved, and no loss goes unreported. */
 
-import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { DurableStorage } from '../../../src/consensus/storage/durable-storage.ts';
 import { acknowledgedPath, readNote } from '../../../src/consensus/storage/log-recovery.ts';
 import { ReadOnlyFiles } from '../../../src/consensus/storage/read-only-files.ts';
-import { captureOf } from '../../../src/member/backup/backup-files.ts';
+import { backUpDirectory, captureOf } from '../../../src/member/backup/backup-files.ts';
 import { readDirectory } from '../../../src/member/backup/restore-source.ts';
 import { run } from '../../cli/command-line.ts';
 import { seededRandom } from '../../consensus/raft/harness/random.ts';
@@ -112,4 +113,26 @@ test('recover saves a log that has lost its last block, says what is lost, and c
   cluster.startMember(0);
   await cluster.ready();
   expect(await (await cluster.get(0, '/v1/kv/write/?keys')).json()).toEqual(firstKeys(30));
+});
+
+test.each([
+  ['later', 35, 35],
+  ['earlier', 20, 30],
+])('recover takes whichever has more writes: the intact part, or a backup that ends %s', async (_, saved, expected) => {
+  const { cluster, directory, files } = await afterWrites({}, 10);
+  const { path = '', bytes = Buffer.alloc(0) } = files[0] ?? {};
+  const cutBefore = (number: number) => writeFileSync(path, Buffer.from(bytes).fill(0, bytes.indexOf(keyOf(number))));
+  const [old, backups, config] = [`${directory}.damaged`, `${directory}.backups`, `${directory}.json`];
+  const backup = join(backups, 'hourly.snapshot');
+  cutBefore(saved);
+  mkdirSync(backups);
+  await writeFile(backup, await backUpDirectory(directory, undefined, () => {}));
+  writeFileSync(config, JSON.stringify({ 'backup-dir': backups }));
+  cutBefore(30);
+  renameSync(directory, old);
+  const { code, err } = await run(['recover', '--from', old, '--data-dir', directory, '--config', config]);
+  expect([code, err]).toEqual([0, expect.stringContaining(` ago (${expected === saved ? backup : old})`)]);
+  cluster.startMember(0);
+  await cluster.ready();
+  expect(await (await cluster.get(0, '/v1/kv/write/?keys')).json()).toEqual(firstKeys(expected));
 });
