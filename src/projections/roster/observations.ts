@@ -17,7 +17,7 @@ import type { Environment } from '../../shared/replicated/records.ts';
 import { failureOfInstance, lastSignMsOf, namesOf, unhealthySince } from './failures.ts';
 import { withShortTexts } from './footprint.ts';
 
-const briefMs = 60_000;
+export const briefMs = 60_000;
 
 /** What one event says about an instance that does not serve. Snapshots store it, so it refers to no registration. */
 export interface InstanceObservation {

@@ -5,7 +5,16 @@ import { writeReason } from '../../../src/shared/replicated/causes/recorded-reas
 import { checkTargetsKey, replacingTargets } from '../../../src/shared/replicated/nodes/hosted-checks.ts';
 import type { Registration } from '../../../src/shared/replicated/records.ts';
 import { captureOf, throughSnapshot } from '../../harness/machine-driver.ts';
-import { atAgent, atMember, change, type Kind, register, restart } from '../../state/registry/growth/instances.ts';
+import {
+  atAgent,
+  atMember,
+  change,
+  type Kind,
+  native,
+  register,
+  restart,
+  worker,
+} from '../../state/registry/growth/instances.ts';
 import { Stage } from './stage.ts';
 
 const replacing: Kind = (place) => {
@@ -142,3 +151,37 @@ test.each(['before', 'after'])('a crash that a check reports %s the new id count
   repeat(1, 60, crash);
   expect(stage.verdict().state).toBe('flapping');
 });
+
+describe.each(Object.entries({ atMember, atAgent, native, worker }))(
+  'ids of the kind %s with brief lives',
+  (_, kind) => {
+    beforeEach(() => begin(kind));
+
+    /** Replaces the oldest id of a pool again and again. It deregisters without a reason. */
+    function recycle(size: number, host: number): void {
+      const pool = Array.from({ length: size }, () => start(kind, host));
+      repeat(20, 10, () => {
+        stage.stop(`web/${pool.shift()?.id}`);
+        stage.wait(1);
+        pool.push(start(kind, host));
+      });
+    }
+
+    test('are no failures while the other workers of their pool serve', () => {
+      recycle(4, 4);
+      expect(stage.verdict()).toMatchObject({ state: 'up', needs_attention: false });
+      stage.stop(`web/${running.get(4)?.id}`);
+      expect(stage.verdict().recent_failures).toBeUndefined();
+    });
+
+    test('are flapping if nothing else serves at their address', () => {
+      recycle(1, 4);
+      expect(stage.verdict().state).toBe('flapping');
+    });
+
+    test(`are ${kind === worker ? 'not ' : ''}flapping beside an old id at their address`, () => {
+      recycle(1, 1);
+      expect(stage.verdict().state).toBe(kind === worker ? 'up' : 'flapping');
+    });
+  },
+);
