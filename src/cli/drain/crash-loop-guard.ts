@@ -10,6 +10,7 @@ import { instanceLabel } from '../../shared/replicated/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../shared/replicated/records.ts';
 import { Ages } from './ages.ts';
 import { countWithout, hasRoom, lookSeconds } from './caller-guard.ts';
+import { sendsOwnHeartbeats } from './evidence.ts';
 import { HeldBack, TooEarly } from './held-back.ts';
 import { isSameServer } from './minimum.ts';
 import type { KnownFailure, ServiceReport } from './service-report.ts';
@@ -31,15 +32,48 @@ const isLoop = ({ times }: FailingProcess): boolean => times.length >= flappingF
 
 const latestOf = ({ times }: FailingProcess): string => times.at(-1) ?? '';
 
+/** A failure can be recorded this long after the next id of its process has registered. */
+const lateMs = 5_000;
+
+/** Whether another id was running already when the instance of a failure gave its last sign of life. */
+function hasRunBeside({ record, at }: KnownFailure, other: InstanceRecord): boolean {
+  const lastSign = sendsOwnHeartbeats(record) && record.last_heartbeat < at ? record.last_heartbeat : at;
+  return other.id !== record.id && Date.parse(other.registered_at) < Date.parse(lastSign) - lateMs;
+}
+
+/** One failure of a server fails all its workers and earlier ids. Returns the last time of each such round. */
+function timesOfRounds(failures: readonly KnownFailure[]): string[] {
+  const rounds: KnownFailure[][] = [];
+  for (const failure of failures.toSorted((one, other) => Date.parse(one.at) - Date.parse(other.at))) {
+    const round = rounds.at(-1);
+    if (round?.every((each) => hasRunBeside(each, failure.record))) round.push(failure);
+    else rounds.push([failure]);
+  }
+  return rounds.flatMap((round) => round.at(-1)?.at ?? []);
+}
+
 async function groupByProcess(failures: readonly KnownFailure[], report: ServiceReport): Promise<FailingProcess[]> {
   const returns = await report.returns();
   const records = failures.map(({ record }) => record);
   const groups = Map.groupBy(failures, ({ record }) => records.find((each) => isSameServer(each, record)) ?? record);
-  return [...groups].flatMap(([record, own]) => {
+  const processes = [...groups].map(async ([record, own]) => {
     const returnedAt = returns.findLast((each) => isSameServer(recordOf(each), record))?.at;
-    const times = own.flatMap(({ at }) => (at > (returnedAt ?? '') ? at : [])).sort();
-    return times.length > 0 ? { record, times, isRestarted: returnedAt !== undefined } : [];
+    const times = timesOfRounds(own.filter(({ at }) => at > (returnedAt ?? '')));
+    if (times.length === 0 || (returnedAt && (await recyclesWorkers(own, returnedAt, report)))) return [];
+    return [{ record, times, isRestarted: returnedAt !== undefined }];
   });
+  return (await Promise.all(processes)).flat();
+}
+
+/** The start of an unmarked worker counts as a restart until the next one deregisters, so a busy pool always has one. */
+async function recyclesWorkers(
+  failures: readonly KnownFailure[],
+  since: string,
+  report: ServiceReport,
+): Promise<boolean> {
+  const only = failures.length === 1 ? failures[0]?.record : undefined;
+  if (!only?.process) return false;
+  return (await report.departuresSince(since)).some(({ id, process }) => process === only.process && id !== only.id);
 }
 
 export class CrashLoopGuard {

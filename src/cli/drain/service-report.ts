@@ -182,6 +182,14 @@ export class ServiceReport {
     });
   }
 
+  /** Returns the ids that have deregistered themselves outside a drain since a time. */
+  async departuresSince(at: string): Promise<readonly InstanceRecord[]> {
+    const removals = await readLatestRemovals(this.#name, this.#context);
+    return removals
+      .filter((each) => each.type === 'deregistered' && !each.reason && !each.record.draining && each.at > at)
+      .map(recordOf);
+  }
+
   /** Returns whether the site of an instance failed its callers before a time already, and no more often since. */
   hasFailedSince(id: string, at: string): boolean {
     const steady = this.#verdicts.flatMap(({ failing_calls }) => failing_calls?.steady ?? []);

@@ -178,6 +178,37 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
       expect(run.end).toMatchObject({ code: 'too_few_instances', message: expect.stringContaining('keeps failing') });
     });
 
+    it.each([
+      ['earlier ids', { permanent: true }],
+      ['workers', { metadata: { manifest_server: 'a' } }],
+    ])('takes the %s of a peer that fail side by side for one failure', async (_, fields) => {
+      const ids = ['b-4', 'b-5', 'b-6'];
+      const common = { interfaces: { REST: 'http://10.0.0.4:80' }, registered_at: registry.now };
+      for (const id of ids) registry.register(id, { ...common, ...fields });
+      for (const draining of [true, false])
+        await registry.client.setMaintenance({ name: 'billing', id: 'b-6', draining });
+      await pass(60_000);
+      for (const id of ids) registry.change(id, { last_heartbeat: registry.now });
+      for (const id of ids) await fail(1, id);
+      const run = start();
+      await pass(60_000);
+      expect(run.commands).toBe(1);
+    });
+
+    it('is not delayed by the newest worker of a restarted pool whose workers deregister', async () => {
+      const fields = { interfaces: { REST: 'http://10.0.0.4:80' }, permanent: true, process: 'pool' };
+      for (const id of ['b-4', 'b-5']) registry.register(id, fields);
+      for (const draining of [true, false])
+        await registry.client.setMaintenance({ name: 'billing', id: 'b-5', draining });
+      await pass(1_000);
+      registry.deregister('b-4');
+      registry.register('b-6', fields);
+      await fail(1, 'b-5');
+      const run = start();
+      await pass(5_500);
+      expect(run.commands).toBe(1);
+    });
+
     it('gives its turn back at a first failure of a restarted peer, and goes on without --wait if none follows', async () => {
       await restart('b-2');
       const run = start({ waitMs: undefined });
