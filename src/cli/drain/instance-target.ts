@@ -20,7 +20,7 @@ import { Proof } from './proof.ts';
 import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run, type RunUpdate } from './run.ts';
-import { describeIdInUse, findLookalikes, refuseSecondId } from './second-id.ts';
+import { describeIdInUse, findLookalikeInUse, findLookalikes, refuseSecondId } from './second-id.ts';
 import {
   downSince,
   listedPredecessorsOf,
@@ -141,9 +141,8 @@ export class InstanceTarget implements RestartTarget {
     const found = await this.#process.find();
     const { instances, own } = found;
     this.#refuseIfMoved(found);
-    // The drain of a listed id may cover its lookalikes, so `#claim` judges those after the write.
-    const lookalikes = own ? findLookalikes(own, instances) : [];
-    const others = instances.filter((each) => !lookalikes.includes(each));
+    // The drain of a listed id covers the other ids of its process, and `#claim` verifies that after the write.
+    const others = instances.filter((each) => !own?.process || each.process !== own.process);
     if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, others, request);
     const seen = await this.#readingOf(found);
     this.#minUpOfRequest = seen ? seen.minUpOfRequest : request.min_up;
@@ -192,7 +191,7 @@ export class InstanceTarget implements RestartTarget {
 
   /** Writes the drain, and notes what there is to undo. @returns the revision of the drain */
   async #claim({ instances, own }: Look, seen: TargetReading | undefined): Promise<number> {
-    const { request } = this.#restart;
+    const { client, request, stopped: signal } = this.#restart;
     const wasInUse = own !== undefined && !own.draining;
     const lacksRoom = own && seen && !isGuarded(own) && this.#lacksRoom(seen, [own]);
     const taken = lacksRoom ? 'failed' : 'spare';
@@ -202,7 +201,8 @@ export class InstanceTarget implements RestartTarget {
     });
     if (wasInUse) this.#waitWith(taken);
     else if (own && revision > own.revision && this.#state.claim === 'nothing') this.#waitWith('share');
-    const drained = await this.#withDrainsOfLookalikes(instances);
+    const mayDrainOthers = this.#latest && findLookalikeInUse(this.#latest, instances);
+    const drained = mayDrainOthers ? await client.getInstances(this.#key.name, {}, { signal }) : instances;
     this.#process.noteDrain(drained);
     // For a drained id, only the write has shown that no successor has replaced it.
     if (this.#latest) refuseSecondId(this.#latest, drained, request);
@@ -213,18 +213,6 @@ export class InstanceTarget implements RestartTarget {
   /** @param assumed the instances that are taken as up */
   #lacksRoom({ instances, minUp }: TargetReading, assumed: readonly InstanceRecord[]): boolean {
     return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], { ...this.#restart.request, min_up: minUp });
-  }
-
-  /** Returns the instances from before the drain, with the ids as drained that the registry has drained together with it. */
-  async #withDrainsOfLookalikes(before: readonly InstanceRecord[]): Promise<readonly InstanceRecord[]> {
-    const { client, stopped: signal } = this.#restart;
-    const inUse = this.#latest ? findLookalikes(this.#latest, before).filter(({ draining }) => !draining) : [];
-    if (inUse.length === 0) return before;
-    const after = await client.getInstances(this.#key.name, {}, { signal });
-    const stillInUse = new Set(after.filter(({ draining }) => !draining).map(({ id }) => id));
-    return before.map((each) =>
-      inUse.includes(each) && !stillInUse.has(each.id) ? { ...each, draining: true } : each,
-    );
   }
 
   /** A dead id gets its turn without the guard, so the command must not stop a process that serves under another id. */

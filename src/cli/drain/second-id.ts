@@ -41,24 +41,11 @@ function mayHaveOtherIds(record: InstanceRecord): boolean {
   );
 }
 
-const targetsOf = ({ checks = [], metadata }: InstanceRecord): string =>
-  JSON.stringify([
-    ownTargetsOf({ metadata }),
-    ...new Set(
-      checks
-        .filter(isProbed)
-        .map(({ target }) => target)
-        .sort(),
-    ),
-  ]);
-
-/** Works like `otherIdsOf`, and adds the ids that differ only in their tags or their `Meta`, which a release can change. */
+/** Works like `otherIdsOf`, and adds the ids that differ only in what a release can change, such as their tags or `Meta`. */
 export function findLookalikes(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord[] {
   if (!mayHaveOtherIds(own)) return [];
-  return instances.filter(
-    (each) =>
-      each.id !== own.id && mayHaveOtherIds(each) && isAtSiteOf(own, each) && targetsOf(each) === targetsOf(own),
-  );
+  const atSite = instances.filter((each) => each.id !== own.id && mayHaveOtherIds(each) && isAtSiteOf(own, each));
+  return atSite.filter((each) => ownTargetsOf(each) === ownTargetsOf(own) && !haveOwnHosts(own, each));
 }
 
 const byAge = (one: InstanceRecord, other: InstanceRecord): readonly [older: InstanceRecord, newer: InstanceRecord] =>
@@ -74,7 +61,10 @@ function findSecondId(own: InstanceRecord, instances: readonly InstanceRecord[])
 const secondIdText = (own: InstanceRecord, other: InstanceRecord): string =>
   `${labelOf(other)} has the same address as ${labelOf(own)} and is not drained`;
 
-function findLookalikeInUse(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord | undefined {
+export function findLookalikeInUse(
+  own: InstanceRecord,
+  instances: readonly InstanceRecord[],
+): InstanceRecord | undefined {
   return newestOf(findLookalikes(own, instances).filter(({ draining }) => !draining));
 }
 

@@ -1,4 +1,3 @@
-import { append } from '../../shared/base/groups.ts';
 import type { LazyList } from '../../shared/base/lazy-list.ts';
 import { memoize } from '../../shared/base/memoize.ts';
 import { longStep, type Sliced, slice } from '../../shared/base/slices.ts';
@@ -266,8 +265,7 @@ export function toPastChange(group: ChangeGroup, filter: InstanceFilter): PastCh
 /** Returns how many of the ids belong to a process for which another id stands. */
 function countRepeats(instances: ChangeGroup['instances']): number {
   if (instances.size < 2 || instances.size > maxGroupedIds) return 0;
-  const byService = new Map<string, Instance[]>();
-  for (const instance of instances.values()) append(byService, instance.registration.name, instance);
+  const byService = Map.groupBy(instances.values(), ({ registration }) => registration.name);
   return [...byService.values()].flatMap(findRepeatedProcesses).reduce((sum, ids) => sum + ids.length - 1, 0);
 }
 
