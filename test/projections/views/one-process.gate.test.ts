@@ -15,7 +15,7 @@ import { newRecord } from '../../../src/state/registry/catalog/views.ts';
 import { SeededRandom } from '../../consensus/transport/random-messages.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { Programs } from '../../state/registry/drains/programs-driver.ts';
-import { atMember, register } from '../../state/registry/growth/instances.ts';
+import { atAgent, atMember, register } from '../../state/registry/growth/instances.ts';
 
 const bestFirst = ['passing', 'warning', 'critical'] as const;
 
@@ -104,4 +104,12 @@ test('the key of a process does not depend on a secret in its Meta', () => {
     new Programs('a member').add('a1', { Meta: { db: `postgres://app:${password}@db/shop` } }).listed.map(newRecord)[0];
   expect(keyWith('first')?.process).toMatch(/\w/);
   expect(keyWith('first')?.process).toBe(keyWith('second')?.process);
+});
+
+test('why names only one id of a process as not checked', async () => {
+  const stage = new Incidents();
+  for (const id of ['first', 'second', 'third']) stage.apply(register(atAgent({ name: 'web', id, host: 1 })));
+  const { summary } = await stage.why('web');
+  expect(summary).toMatch(/third\S* .*is not checked/);
+  expect(summary).not.toContain('are not checked');
 });

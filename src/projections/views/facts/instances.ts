@@ -19,6 +19,7 @@ import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
 import { absenceOf, shownFailure } from '../verdict/failure.ts';
 import { isRowNotChecked } from '../verdict/not-checked.ts';
 import { grouping } from '../verdict/shortage.ts';
+import { findEarlierIds } from '../verdict/surplus-ids.ts';
 import {
   changesVersion,
   idOf,
@@ -266,6 +267,7 @@ function factsOfSeries(
 export function* findingNotChecked({ listed, verdict, covers }: Scene): Sliced<FoundFact[]> {
   const ids: string[] = [];
   const labels: string[] = [];
+  const earlier = findEarlierIds(listed);
   let hasDependencies = false;
   for (const row of verdict.not_checked ? (listed?.headers() ?? []) : []) {
     if (slice.isOver()) yield;
@@ -273,7 +275,7 @@ export function* findingNotChecked({ listed, verdict, covers }: Scene): Sliced<F
     const { name, id, metadata } = registration;
     if (!covers(metadata.environment)) continue;
     hasDependencies ||= Boolean(metadata.dependencies?.length);
-    if (!isServing(row) || !isRowNotChecked(registration)) continue;
+    if (!isServing(row) || earlier.has(id) || !isRowNotChecked(registration)) continue;
     ids.push(id);
     labels.push(instanceLabel({ name, id, ...registration.locate() }));
   }
