@@ -1,3 +1,5 @@
+import { leastOf } from '../../../shared/replicated/collections/least.ts';
+
 const none: readonly string[] = [];
 
 /** How many instances of a service have each value, such as a version or a tag. */
@@ -62,14 +64,7 @@ export class ValueCounts {
   /** Works like `values`, but returns the first `most` values by code units. A service can have too many to sort them all. */
   some(most: number): readonly string[] {
     if (!this.#isOutdated) return this.#values;
-    let first: string[] = [];
-    let bound: string | undefined;
-    for (const value of this.all()) {
-      if ((bound !== undefined && value > bound) || first.push(value) < 2 * most) continue;
-      first = first.sort().slice(0, most);
-      bound = first.at(-1);
-    }
-    return this.#keep(first.sort().slice(0, most));
+    return this.#keep(leastOf(this.all(), most, (one, other) => (one < other ? -1 : 1)));
   }
 
   #keep(values: readonly string[]): readonly string[] {

@@ -8,7 +8,12 @@ test('sorts versions, newest first', () => {
   expect(newestFirst(['1.2.0', '1.10.0', '1.10.0-rc.1', '2.0.0'])).toEqual(['2.0.0', '1.10.0', '1.10.0-rc.1', '1.2.0']);
 });
 
-test('omits all but the versions that were registered last', () => {
-  const versions = Array.from({ length: 60_000 }, (_, i) => versionOf(i));
-  expect(newestFirst(versions)).toEqual(semver.rsort(versions.slice(-maxVersions)));
+test.each([1, 7, 299, 599])('keeps the newest versions, in whatever order they were registered (step %i)', (step) => {
+  const versions = Array.from({ length: 600 }, (_, i) => versionOf((i * step) % 600));
+  expect(newestFirst(versions)).toEqual(semver.rsort([...versions]).slice(0, maxVersions));
+});
+
+test('keeps a release and the last of its many builds', () => {
+  const builds = Array.from({ length: 60_000 }, (_, i) => `2.0.0-build.${i}`);
+  expect(newestFirst(['2.0.0', ...builds, '1.10.0'])).toEqual(['2.0.0', ...builds.slice(1 - maxVersions).reverse()]);
 });

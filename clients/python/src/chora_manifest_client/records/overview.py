@@ -14,7 +14,7 @@ class CatalogSummary(TypedDict):
     #: up if at least one instance is up, otherwise unknown if one is, otherwise unhealthy. Values: up, unhealthy,
     #: unknown.
     status: str
-    #: Versions in use, newest first. At most 100: those that were registered last.
+    #: Versions in use, newest first. At most the newest 100.
     versions: list[str]
     #: Number of instances.
     instances: int

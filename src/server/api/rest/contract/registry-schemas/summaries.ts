@@ -19,7 +19,7 @@ const summary = writtenByHand<CatalogSummary>(
 )('A service as the catalog summarises it.', {
   name,
   status: status.describe('up if at least one instance is up, otherwise unknown if one is, otherwise unhealthy.'),
-  versions: z.array(version).describe('Versions in use, newest first. At most 100: those that were registered last.'),
+  versions: z.array(version).describe('Versions in use, newest first. At most the newest 100.'),
   instances: count.describe('Number of instances.'),
   instances_up: count,
   instances_unhealthy: count,
