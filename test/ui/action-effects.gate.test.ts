@@ -18,6 +18,10 @@ function warningsOf(kind: ActionKind, instance: InstanceRecord, ...others: Insta
   );
 }
 
+function textsOfDrain(instance: InstanceRecord, ...others: InstanceRecord[]): string[] {
+  return effectsOf({ kind: 'drain', instance }, [instance, ...others], 100).map(({ text }) => text);
+}
+
 it('warns of nothing if an equal instance stays up', () => {
   expect(warningsOf('deregister', instanceWith('a'), instanceWith('b'))).toEqual([]);
 });
@@ -46,9 +50,6 @@ it('does not count instances that drain, fail or run in another environment', ()
     'No other instance in production is up and not draining.',
     "Consul's API will find no healthy instance in production.",
   ]);
-  expect(effectsOf({ kind: 'drain', instance: instanceWith('a') }, others, 100)).toContainEqual({
-    text: 'billing will be draining in production, and will need attention.',
-  });
 });
 
 it("warns unless the leader's environment has another candidate", () => {
@@ -57,10 +58,10 @@ it("warns unless the leader's environment has another candidate", () => {
   const others = [staging, instanceWith('c', { lease_id: 3 })];
   const candidates = [5, 4].map((lease_id) => instanceWith(`d${lease_id}`, { candidate: true, lease_id }));
   expect(effectsOf({ kind: 'drain', instance: leader }, [leader, ...others, ...candidates], 100)).toContainEqual({
-    text: 'This instance is the leader of billing, and another candidate will take over.',
+    text: 'a is the leader of billing, and another candidate will take over.',
   });
   expect(warningsOf('drain', leader, ...others)).toEqual([
-    'This instance is the leader of billing, and no other candidate can take over.',
+    'a is the leader of billing, and no other candidate can take over.',
   ]);
 });
 
@@ -88,11 +89,39 @@ it('drains all workers of a server, but deregisters only one', () => {
   expect(warningsOf('deregister', one, other)).toEqual([]);
 });
 
-it('drains all ids of a process with its newest id, and an earlier id alone', () => {
-  const [earlier, newest] = new Programs('an agent').add('a1 a2').listed.map(newRecord);
-  if (!earlier || !newest) throw new Error('The ids are not listed.');
-  expect(effectsOf({ kind: 'drain', instance: newest }, [earlier, newest], 100)[0]?.text).toContain('All 2 ids');
-  expect(warningsOf('drain', newest, earlier)).toContain('This is the last instance of web.');
-  expect(warningsOf('drain', newest, earlier)).toContainEqual(expect.stringContaining('will refuse this drain'));
-  expect(warningsOf('drain', earlier, newest)).toEqual([]);
+it.each([
+  ['a source', { source: 'k8s' }],
+  ['a host agent', { lease_id: 1, checks: [{ id: 'serfHealth', status: 'passing' }] }],
+])('drains a worker of %s alone', (_, fields) => {
+  const [one, other] = ['a', 'b'].map((id) =>
+    instanceWith(id, { metadata: { manifest_server: 'a' }, ...fields } as Partial<InstanceRecord>),
+  ) as [InstanceRecord, InstanceRecord];
+  expect(textsOfDrain(one, other)[0]).toBe('1 other instance stays up.');
+});
+
+it('names the leader among the workers that drain, and takes no presumed candidate for its successor', () => {
+  const worker = { candidate: true, metadata: { manifest_server: 'a' } };
+  const presumed = instanceWith('c', { candidate: true, status: 'unknown', presumed: 'up' });
+  expect(
+    warningsOf('drain', instanceWith('a', worker), instanceWith('b', { ...worker, leader: true }), presumed),
+  ).toEqual(['b is the leader of billing, and no other candidate can take over.']);
+});
+
+it('names only the interfaces that will use a drained instance as a last resort', () => {
+  const use = (...others: InstanceRecord[]) => textsOfDrain(instanceWith('a'), ...others).at(-1);
+  expect(use()).toContain("and Manifest's clients and DNS will use it as a last resort.");
+  expect(use(instanceWith('b', { status: 'unknown' }))).toContain("and Manifest's clients will use it as");
+  expect(use(instanceWith('b'))).toContain('clients prefer the other instances');
+});
+
+it('counts each process once, and does not guess which of its ids drain', () => {
+  const records = new Programs('an agent').add('a1 a2 b1 b2').listed.map(newRecord);
+  expect(records).toHaveLength(4);
+  for (const record of records) {
+    expect(textsOfDrain(record, ...records.filter((each) => each !== record))).toEqual([
+      'This process has 2 ids, and the others can drain with this one.',
+      '1 other instance stays up.',
+      'The drain lasts until you undrain the instance or it is deregistered.',
+    ]);
+  }
 });

@@ -42,6 +42,22 @@ describeInBrowser('locks and leaders in the web UI', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('lead to a lock of production although those of staging fill the first page', async () => {
+    await using member = await startMemberWith([]);
+    const claim = (name: string, environment: string) =>
+      call(member.url, 'PUT', `/v1/locks/${name}/claims/${name.padEnd(16, 'x')}`, { ttl: 600, environment });
+    const ofStaging = Array.from({ length: 100 }, (_, at) => claim(`a-${at}`, 'staging'));
+    await Promise.all([...ofStaging, claim('late', 'production')]);
+    await using page = await openUi(member.url, { path: '/locks' });
+    const names = page.getByRole('table', { name: 'Locks' }).locator('b');
+    await headline(page, '101 locks are in use.').waitFor();
+    expect(await names.count()).toBe(100);
+    await page.getByRole('link', { name: 'Next page' }).click();
+    await expect.poll(() => names.allTextContents()).toEqual(['late']);
+    await page.getByRole('row', { name: /^late production / }).waitFor();
+    expect(await page.getByRole('link', { name: 'Next page' }).count()).toBe(0);
+  });
+
   it('revoke a lock only from the holder that the user has confirmed, and end a session', async () => {
     await using registry = await startMemberWith([]);
     const pathOf = (owner: string) => `/v1/locks/report/claims/${owner.padEnd(16, '0')}`;

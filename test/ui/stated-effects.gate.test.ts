@@ -190,7 +190,11 @@ describeInBrowser('the effects that a dialog states', () => {
     await open('/services/mail');
     await button(page, 'Set expected number').click();
     await expectedNumber().fill('5');
-    await confirm('Set number', 'for 3 more instances', 'No instance is started or stopped.');
+    await confirm(
+      'Set number',
+      'expect 5 serving instances. One that has not started after 10 min',
+      'No instance is started or stopped.',
+    );
     expect(await hostsInDns('mail')).toEqual([1, 2]);
     await headline(page, '2 of 5').waitFor();
     await button(page, 'Set expected number').click();

@@ -57,6 +57,11 @@ it.each([
   expect(shownNodes([hosted(agentService, 'h1', fields), hosted('web', 'h1')], {})).toMatchObject([{ text }]);
 });
 
+function effectsOfDrainOfH1(instances: readonly InstanceRecord[], total = instances.length) {
+  const drained = instances.filter(({ metadata }) => metadata[nodeKey] === 'h1');
+  return effectsOfNodeDrain(drained, { instances, total });
+}
+
 it('predicts what the drain of a node leaves of each service, with the warnings first', () => {
   const instances = [
     ...['h1', 'h2'].flatMap((node) => [hosted('cache', node), hosted('web', node, {}, { min_up: 2 })]),
@@ -64,9 +69,31 @@ it('predicts what the drain of a node leaves of each service, with the warnings 
     hosted('db', 'h1'),
     hosted('db', 'h2', {}, { environment: 'staging' }),
   ];
-  expect(effectsOfNodeDrain('h1', instances)).toEqual([
+  expect(effectsOfDrainOfH1(instances)).toEqual([
     { text: expect.stringMatching(/^web needs 2 .* only web on h2 would remain\./), isWarning: true },
     { text: 'db will have no serving instance in production.', isWarning: true },
     { text: 'cache keeps 1 serving instance.' },
   ]);
+});
+
+it('names what a forced drain of a node takes from the environments without a minimum', () => {
+  const trial = hosted('web', 'h1', { id: 'trial' }, { environment: 'staging' });
+  expect(effectsOfDrainOfH1([hosted('web', 'h1', {}, { min_up: 1 }), trial])).toEqual([
+    { text: expect.stringContaining('will refuse this drain'), isWarning: true },
+    { text: 'web will have no serving instance in staging.', isWarning: true },
+  ]);
+});
+
+it('predicts nothing for a preview that the drain of its node skips', () => {
+  const [own, other] = [hosted('web', 'h1'), hosted('web', 'h2')];
+  const skipped = hosted('web', 'h1', { id: 'trial' }, { environment: 'pr-1-on-staging' });
+  expect(effectsOfNodeDrain([own], { instances: [own, other, skipped], total: 3 })).toEqual([
+    { text: 'web keeps 1 serving instance in production.' },
+  ]);
+});
+
+it('says so if it lacks the instances to predict the drain of a node', () => {
+  const uncounted = [{ text: expect.stringContaining('too many or too large'), isWarning: true }];
+  expect(effectsOfDrainOfH1([hosted('web', 'h1')], 1_001)).toEqual(uncounted);
+  expect(effectsOfDrainOfH1(Array.from({ length: 101 }, (_, at) => hosted(`s${at}`, 'h1')))).toEqual(uncounted);
 });

@@ -6,6 +6,7 @@
 import { type Sliced, slice } from '../../shared/base/slices.ts';
 import { joinPhrases, phrase, timeOf } from '../../shared/base/text/phrases.ts';
 import { TopN } from '../../shared/base/top-n.ts';
+import { graceMs } from '../../shared/model/grace.ts';
 import type { NodeProblem } from '../../shared/model/nodes/node-problems.ts';
 import { isExternal, nodeOfRecord } from '../../shared/model/nodes/node-records.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../../shared/model/nodes/refused-services.ts';
@@ -22,7 +23,6 @@ import { anyNodeNamed, serviceOfNodes } from '../../state/registry/catalog/node-
 import { instanceOf } from '../../state/registry/catalog/packed-registration.ts';
 import { formatTimestamp, toRecord } from '../../state/registry/catalog/views.ts';
 import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
-import { graceMs } from '../roster/roster.ts';
 import type { Covers } from './subject.ts';
 import { covering } from './subject.ts';
 import type { Records } from './verdict/index.ts';

@@ -5,8 +5,9 @@
 
 import { beforeAll, expect, test } from 'vitest';
 import { emptyState, type ProjectedState } from '../../../src/projections/roster/projected-state.ts';
-import { graceMs, lapseMs } from '../../../src/projections/roster/roster.ts';
+import { lapseMs } from '../../../src/projections/roster/roster.ts';
 import { inOneGo } from '../../../src/shared/base/slices.ts';
+import { graceMs } from '../../../src/shared/model/grace.ts';
 import type { Command, Stamp } from '../../../src/shared/replicated/machine.ts';
 import { decodeCommand, encodeCommand } from '../../../src/state/registry/commands.ts';
 import { levelOf } from '../../../src/state/registry/levels.ts';

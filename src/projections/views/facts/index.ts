@@ -6,12 +6,13 @@
 import type { Sliced } from '../../../shared/base/slices.ts';
 import { filtering } from '../../../shared/base/slices.ts';
 import { distinctFacts, type ServiceFact, serviceFactKinds } from '../../../shared/model/causes/service-facts.ts';
+import { graceMs } from '../../../shared/model/grace.ts';
 import { type EnvironmentVerdict, expectAdvice, stateText, type Verdict } from '../../../shared/model/verdict.ts';
 import type { RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping } from '../../roster/crash-loops.ts';
-import { graceMs, lapseMs } from '../../roster/roster.ts';
+import { lapseMs } from '../../roster/roster.ts';
 import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
 import { isInPastOf } from '../service-past.ts';

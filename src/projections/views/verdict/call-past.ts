@@ -9,13 +9,13 @@ import {
   type PeriodKind,
   type StoredCallReport,
 } from '../../../shared/model/causes/call-reports.ts';
+import { graceMs } from '../../../shared/model/grace.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { eventHeaderOf } from '../../../state/registry/catalog/packed-events.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import { isRemoval } from '../../roster/observations.ts';
-import { graceMs } from '../../roster/roster.ts';
 import type { Records } from './index.ts';
 
 const maxEvents = 300;

@@ -4,11 +4,12 @@
  */
 
 import { finding, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { graceMs } from '../../../shared/model/grace.ts';
 import { standingOf } from '../../../shared/replicated/conditions.ts';
 import { siteOfHeader } from '../../../shared/replicated/drains/addresses.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import { holdersOf } from '../../../shared/replicated/maintenance.ts';
-import { graceMs, isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
+import { isGone, type Roster, type Vacancy } from '../../roster/roster.ts';
 import { togetherMs } from '../../roster/serving-sites.ts';
 import type { Covers } from '../subject.ts';
 import type { ListedIds, SurplusIds } from './surplus-ids.ts';

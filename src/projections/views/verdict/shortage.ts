@@ -1,6 +1,7 @@
 /** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
 
 import { filtering, groupingBy, type Sliced, slice } from '../../../shared/base/slices.ts';
+import { graceMs } from '../../../shared/model/grace.ts';
 import type { EnvironmentVerdict, VacancyGroup } from '../../../shared/model/verdict.ts';
 import { isServing } from '../../../shared/replicated/conditions.ts';
 import { assumedEnvironment } from '../../../shared/replicated/records.ts';
@@ -8,15 +9,7 @@ import { formatTimestamp } from '../../../state/registry/catalog/views.ts';
 import { isFlapping, type Series } from '../../roster/crash-loops.ts';
 import { namesOf } from '../../roster/failures.ts';
 import type { InstanceObservation } from '../../roster/observations.ts';
-import {
-  graceMs,
-  isAlarming,
-  isGone,
-  isLost,
-  type Roster,
-  type RosterEntry,
-  type Vacancy,
-} from '../../roster/roster.ts';
+import { isAlarming, isGone, isLost, type Roster, type RosterEntry, type Vacancy } from '../../roster/roster.ts';
 import type { Covers } from '../subject.ts';
 import {
   countingProcesses,

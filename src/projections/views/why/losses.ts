@@ -1,10 +1,10 @@
+import { graceMs } from '../../../shared/model/grace.ts';
 import { isLoss, readReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isServing, standingOf } from '../../../shared/replicated/conditions.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, RegistryEvent } from '../../../shared/replicated/machine.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { fateAfter, isRemoval } from '../../roster/observations.ts';
-import { graceMs } from '../../roster/roster.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:

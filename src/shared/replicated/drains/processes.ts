@@ -10,11 +10,10 @@ import { standingOf } from '../conditions.ts';
 import { consulNameOf } from '../consul/spellings.ts';
 import { unpackRegistration } from '../instance-header.ts';
 import { checkTargetsKey, replacingTargets, sameTargets } from '../nodes/hosted-checks.ts';
-import { agentCheckId } from '../nodes/nodes.ts';
 import { keysFromDefaults } from '../nodes/service-defaults.ts';
 import type { InstanceRecord, Registration } from '../records.ts';
 import { addressOf, siteOf } from './addresses.ts';
-import { type Listed, locatedOf, serverOf } from './servers.ts';
+import { isHosted, type Listed, locatedOf, serverOf } from './servers.ts';
 
 /** Identifies the process of an instance that has a node, and sends no heartbeats of its own. The text can have secrets. */
 export function processOf(registration: Registration): string | undefined {
@@ -67,8 +66,7 @@ function labelsOf({ metadata }: Registration): unknown {
  * only if that is true for one of them, because the members do not see a host agent's targets.
  */
 export function isCompared(own: Registration | InstanceRecord): boolean {
-  const isHosted = 'lease_id' in own ? own.checks?.[0]?.id === agentCheckId : own.compat?.consul.hosted;
-  return !isHosted || own.metadata[checkTargetsKey] !== undefined;
+  return !isHosted(own) || own.metadata[checkTargetsKey] !== undefined;
 }
 
 /** Whether `isNextId` can be true for a registration. A host agent marks each id but the first one at an address. */

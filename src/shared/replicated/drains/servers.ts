@@ -5,7 +5,8 @@
 
 import { needsHeartbeats } from '../checks/checks.ts';
 import { type InstanceHeader, unpackRegistration } from '../instance-header.ts';
-import type { InstanceRecord } from '../records.ts';
+import { agentCheckId } from '../nodes/nodes.ts';
+import type { InstanceRecord, Registration } from '../records.ts';
 import { type Located, siteOf } from './addresses.ts';
 import { markOf } from './served-mark.ts';
 
@@ -38,6 +39,22 @@ export function serverOf(instance: Listed | Located): string | undefined {
   const located = locatedOf(instance);
   const { [serverKey]: text, environment } = located.metadata;
   return typeof text === 'string' && text !== '' ? JSON.stringify([environment, siteOf(located), text]) : undefined;
+}
+
+/** A record shows that a host agent has registered it by the first of its checks. */
+export function isHosted(own: Registration | InstanceRecord): boolean {
+  return 'lease_id' in own ? own.checks?.[0]?.id === agentCheckId : Boolean(own.compat?.consul.hosted);
+}
+
+/** Works like `serverOf`, but omits the instances of sources and host agents, which decide about each drain separately. */
+export function drainingServerOf(own: Registration | InstanceRecord): string | undefined {
+  return own.source || isHosted(own) ? undefined : serverOf(own);
+}
+
+/** Returns a test for the other workers of a service that drain together with `own`. */
+export function drainsWith(own: Registration | InstanceRecord): (other: Registration | InstanceRecord) => boolean {
+  const server = drainingServerOf(own);
+  return (other) => server !== undefined && other.id !== own.id && drainingServerOf(other) === server;
 }
 
 /** Returns the listed workers of the server of `own`, which need not be listed. It returns none if `own` is no worker. */

@@ -10,7 +10,12 @@ export const maxChecksPerSession = 64;
 export const maxSessionTextCharacters = 1_024;
 
 /** A longer lock delay is accepted and shown, but has only this effect, as in Consul. */
-export const maxLockDelayMs = 60_000;
+const maxLockDelayMs = 60_000;
+
+/** Returns for how long nobody can lock the keys of a session that has ended. */
+export function lockDelayMsOf(lockDelayNs: number): number {
+  return Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
+}
 
 /** A check of an instance. The session ends when the check becomes critical, or when the instance loses the check. */
 export interface SessionCheck {

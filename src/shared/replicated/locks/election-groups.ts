@@ -1,4 +1,4 @@
-import { assumedEnvironment, type Environment } from '../records.ts';
+import { assumedEnvironment, type Environment, type Status } from '../records.ts';
 
 /**
  * Returns the environment in whose election a candidate takes part. A candidate without an environment counts as
@@ -8,4 +8,9 @@ export function electionOf<Name extends string = Environment>(
   environment: Name | undefined,
 ): Name | typeof assumedEnvironment {
   return environment ?? assumedEnvironment;
+}
+
+/** Whether an election can choose an instance. An instance that is only presumed to be up gets traffic, but cannot lead. */
+export function mayLead(candidate: boolean | undefined, status: Status, draining: boolean | undefined): boolean {
+  return candidate === true && status === 'up' && !draining;
 }

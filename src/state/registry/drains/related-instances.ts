@@ -3,7 +3,7 @@
 import { hasPeerAtAddress } from '../../../shared/replicated/drains/addresses.ts';
 import { processOf } from '../../../shared/replicated/drains/processes.ts';
 import type { StoredRun } from '../../../shared/replicated/drains/runs.ts';
-import { serverOf } from '../../../shared/replicated/drains/servers.ts';
+import { drainingServerOf, drainsWith } from '../../../shared/replicated/drains/servers.ts';
 import type { InstanceHeader } from '../../../shared/replicated/instance-header.ts';
 import type { Instance, Tombstone } from '../../../shared/replicated/machine.ts';
 import type { StoredMaintenance } from '../../../shared/replicated/maintenance.ts';
@@ -39,10 +39,8 @@ export class RelatedInstances {
     this.#tombstones = tombstones;
   }
 
-  /** A source and a host agent decide about the drains of their instances one by one. */
   isWorker(registration: Registration): boolean {
-    if (!this.#now.has.servers || registration.source || registration.compat?.consul.hosted) return false;
-    return serverOf(registration) !== undefined;
+    return this.#now.has.servers && drainingServerOf(registration) !== undefined;
   }
 
   processOf(registration: Registration): string | undefined {
@@ -67,9 +65,10 @@ export class RelatedInstances {
 
   /** Returns the listed workers of the same server, without the id of `own`. */
   workersBeside(own: Registration): Instance[] {
+    const isBeside = drainsWith(own);
     return (this.#workersOf(own)?.list('all') ?? [])
       .map(instanceOf)
-      .filter(({ registration }) => registration.id !== own.id && this.isWorker(registration));
+      .filter(({ registration }) => isBeside(registration));
   }
 
   #workersOf(own: Registration): RowGroup | undefined {

@@ -9,7 +9,7 @@ import { crossingOf } from '../../../shared/replicated/access/environments.ts';
 import { type LeaderLoss, writeReason } from '../../../shared/replicated/causes/recorded-reasons.ts';
 import { isTakenAsUp } from '../../../shared/replicated/conditions.ts';
 import { standardEnvironments } from '../../../shared/replicated/environment-names.ts';
-import { electionOf } from '../../../shared/replicated/locks/election-groups.ts';
+import { electionOf, mayLead } from '../../../shared/replicated/locks/election-groups.ts';
 import type { LockKey } from '../../../shared/replicated/locks/locks.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../../shared/replicated/machine.ts';
 import type { InstanceKey } from '../../../shared/replicated/queries/catalog-queries.ts';
@@ -324,7 +324,7 @@ export class Elections {
 
   #enter(instance: Instance): void {
     const { registration, status, maintenance, leaseId, leaderToken } = instance;
-    const isEligible = registration.candidate === true && status === 'up' && !maintenance?.draining;
+    const isEligible = mayLead(registration.candidate, status, maintenance?.draining);
     if (!isEligible && leaderToken === undefined) return;
     const key = this.#keyOf(instance);
     const group = this.#groups.get(key) ?? { eligible: new EligibleLeases(), leaderLeaseId: null };

@@ -10,7 +10,7 @@ import { type NodeLimited, owningNodeOfSession } from '../../../shared/replicate
 import { isUnchecked } from '../../../shared/replicated/conditions.ts';
 import type { EventHeader } from '../../../shared/replicated/instance-header.ts';
 import {
-  maxLockDelayMs,
+  lockDelayMsOf,
   maxSessions,
   memoryOfSession,
   type Session,
@@ -180,7 +180,7 @@ export class SessionTable {
     }
     // A session lives for twice its TTL.
     const ttlMs = isRestored ? Math.ceil((lifeMs ?? 0) / 2) : 0;
-    const delayMs = ttlMs + Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
+    const delayMs = ttlMs + lockDelayMsOf(lockDelayNs);
     const delay = delayMs > 0 ? { untilMs: atLeaseMs + delayMs, ...(isRestored && { isRestored }) } : null;
     yield* this.#keys.freeing(id, behavior, delay, (key) => this.#leases.changes.push({ type: 'key', key }));
   }

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { formatDuration } from '../../../shared/base/text/formats.ts';
 import type { IdentityRecord } from '../../../shared/model/access/token-service.ts';
 import { mayReadKey } from '../../../shared/model/keys/key-rights.ts';
-import { maxLockDelayMs } from '../../../shared/replicated/keys/sessions.ts';
+import { lockDelayMsOf } from '../../../shared/replicated/keys/sessions.ts';
 import { askConsul, readFailureText } from '../../consul/ask-consul.ts';
 import { readablePrefixes } from '../../consul/key-rights.ts';
 import { readSessions, type Session } from '../../consul/sessions.ts';
@@ -92,7 +92,7 @@ function checksOf({ NodeChecks, ServiceChecks }: Session): readonly string[] {
 
 function effectsOfEnding({ Behavior, LockDelay }: Session) {
   const isDeleting = Behavior === 'delete';
-  const delayMs = Math.min(LockDelay / 1e6, maxLockDelayMs);
+  const delayMs = lockDelayMsOf(LockDelay);
   const delay = delayMs > 0 ? `after ${formatDuration(delayMs / 1_000, 'exact')}` : 'at once';
   return [
     { text: `All keys that the session has locked are ${isDeleting ? 'deleted' : 'unlocked'}.`, isWarning: isDeleting },

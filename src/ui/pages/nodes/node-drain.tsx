@@ -70,7 +70,7 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
   const { value: all } = useView('list', services.length > 0 ? [{ services, limit: maxInstances }] : null);
   const effects = [
     ...reachOfChange('drains', instances),
-    ...(all && all.total === all.instances.length ? effectsOfNodeDrain(name, all.instances) : []),
+    ...(all ? effectsOfNodeDrain(instances, all) : []),
     { text: 'The drain lasts until you undrain the node. It stops no program.' },
   ];
   const explain = (error: unknown): string => {
@@ -96,7 +96,7 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
 
 function UndrainDialog({ node: { name, maintenance }, instances, onClose }: DialogProps) {
   const text = maintenance
-    ? 'The node stays in the maintenance that its agent has begun. To end that, run "consul maint -disable" on the machine.'
+    ? 'The node is in the maintenance that its agent has begun. To end that, run "consul maint -disable" on the machine.'
     : 'Clients send requests to its healthy instances again. An instance that was drained separately stays drained.';
   return (
     <Confirmation

@@ -1,7 +1,7 @@
 import { formatList } from '../../../shared/base/text/formats.ts';
 import { shortfallText } from '../../../shared/model/drains/refusal.ts';
 import { environmentOf, shortfallOf } from '../../../shared/replicated/drains/guard.ts';
-import { nodeNameOf } from '../../../shared/replicated/nodes/nodes.ts';
+import { oneOfEachProcess } from '../../../shared/replicated/drains/processes.ts';
 import type { Environment, InstanceRecord } from '../../../shared/replicated/records.ts';
 import type { Effect } from '../../parts/actions/confirmation.tsx';
 import { withLabels } from '../../parts/actions/labelled-shortfall.ts';
@@ -28,41 +28,43 @@ export function reachOfChange(verb: 'drains' | 'undrains', instances: readonly I
   });
 }
 
+const uncounted: Effect = {
+  text: 'The services of this node are too many or too large for this page to count what remains of them.',
+  isWarning: true,
+};
+
 /**
  * Predicts what the drain of a node leaves of each of its services, with the warnings first.
- * @param instances all instances of those services, on any node
+ * @param drained the instances that the drain reaches
+ * @param page the first instances of the services in `serviceNamesOf(drained)`, on any node
  */
-export function effectsOfNodeDrain(node: string, instances: readonly InstanceRecord[]): readonly Effect[] {
-  const effects = serviceNamesOf(instances).flatMap((service) =>
-    effectsOnService(
-      node,
-      instances.filter(({ name }) => name === service),
-    ),
+export function effectsOfNodeDrain(
+  drained: readonly InstanceRecord[],
+  page: { readonly instances: readonly InstanceRecord[]; readonly total: number },
+): readonly Effect[] {
+  const services = Map.groupBy(drained, ({ name }) => name);
+  if (services.size > maxNames || page.total > page.instances.length) return [uncounted];
+  const listed = Map.groupBy(page.instances, ({ name }) => name);
+  const effects = [...services].flatMap(([name, own]) =>
+    byEnvironment(own).flatMap(([, leaving]) => effectOnService(leaving, listed.get(name) ?? [])),
   );
-  const distinct = [...new Map(effects.map((effect) => [effect.text, effect])).values()];
-  return distinct.sort((one, other) => Number(!one.isWarning) - Number(!other.isWarning));
+  return effects.sort((one, other) => Number(!one.isWarning) - Number(!other.isWarning));
 }
 
-function effectsOnService(node: string, all: readonly InstanceRecord[]): readonly Effect[] {
-  const leaving = all.filter((each) => nodeNameOf(each) === node);
-  const others = all.filter((each) => !leaving.includes(each));
-  const shortfall = shortfallOf(
-    all,
-    leaving.map(({ id }) => id),
-  );
+/** @param leaving the drained instances of one service in one environment */
+function effectOnService(leaving: readonly InstanceRecord[], all: readonly InstanceRecord[]): readonly Effect[] {
+  const [first] = leaving;
+  if (!first) return [];
+  const ids = leaving.map(({ id }) => id);
+  const shortfall = shortfallOf(all, ids, 0, 'ids');
   if (shortfall) {
-    return [
-      {
-        text: `${shortfallText(withLabels(shortfall, all))} The registry will refuse this drain unless you force it.`,
-        isWarning: true,
-      },
-    ];
+    const text = `${shortfallText(withLabels(shortfall, all))} The registry will refuse this drain unless you force it.`;
+    return [{ text, isWarning: true }];
   }
-  return leaving.map((instance) => {
-    const left = servingBeside(instance, others).length;
-    const where = whereOf(instance, all);
-    return left > 0
-      ? { text: `${instance.name} keeps ${counted(left, 'serving instance')}${where}.` }
-      : { text: `${instance.name} will have no serving instance${where}.`, isWarning: true };
-  });
+  const others = all.filter(({ id }) => !ids.includes(id));
+  const left = oneOfEachProcess(servingBeside(first, others)).length;
+  const where = whereOf(first, all);
+  return left > 0
+    ? [{ text: `${first.name} keeps ${counted(left, 'serving instance')}${where}.` }]
+    : [{ text: `${first.name} will have no serving instance${where}.`, isWarning: true }];
 }

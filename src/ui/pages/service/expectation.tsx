@@ -1,6 +1,8 @@
 import { useState } from 'preact/hooks';
+import { formatDuration } from '../../../shared/base/text/formats.ts';
 import { obstacleFor } from '../../../shared/model/access/write-rights.ts';
 import type { ServiceFact } from '../../../shared/model/causes/service-facts.ts';
+import { graceMs } from '../../../shared/model/grace.ts';
 import { movedCallersText } from '../../../shared/model/moved-callers.ts';
 import { usualOf, type Verdict } from '../../../shared/model/verdict.ts';
 import { isPreview } from '../../../shared/replicated/environment-names.ts';
@@ -73,13 +75,13 @@ function setExpectation(name: string, environment: Environment, count: number): 
 }
 
 function ExpectDialog({ name, verdict, onClose }: DialogProps) {
-  const { serving, environment = assumedEnvironment } = verdict;
+  const { environment = assumedEnvironment } = verdict;
   const [entered, setTyped] = useState<string | null>(null);
   // The number 0 retires the service, so the user must type it.
   const typed = entered ?? String(usualOf(verdict) || '');
   const count = typed === '' ? null : Number(typed);
   const moved = useMovedCallers(name, environment);
-  const effects = count === null ? [] : [{ text: effectOf(count, serving) }];
+  const effects = count === null ? [] : [{ text: effectOf(count) }];
   const amount = count === null ? 'how many instances' : counted(count, 'instance');
   return (
     <Confirmation
@@ -105,10 +107,10 @@ function ExpectDialog({ name, verdict, onClose }: DialogProps) {
   );
 }
 
-function effectOf(count: number, serving: number): string {
-  return count > serving
-    ? `The registry waits ten minutes for ${counted(count - serving, 'more instance')}. Failed instances keep their alarm.`
-    : 'The registry stops reporting the instances that are gone.';
+function effectOf(count: number): string {
+  if (count === 0) return 'The registry stops reporting the instances that are gone.';
+  const grace = formatDuration(graceMs / 1_000, 'exact');
+  return `The reports will expect ${counted(count, 'serving instance')}. One that has not started after ${grace} counts as failed.`;
 }
 
 function ReleaseDialog({ name, verdict: { environment = assumedEnvironment }, onClose }: DialogProps) {

@@ -43,6 +43,17 @@ test.each([
   );
 });
 
+test('a member refuses an environment that would limit nothing, but lets an update take any right away', async () => {
+  const ask = (method: string, path: string, json: unknown) =>
+    send(apis.url, { method, path: `/v1/tokens${path}`, json, headers: bearer('operator') });
+  const idle = { name: 'idle', environments: ['staging'] };
+  expect((await ask('POST', '', idle)).body).toMatchObject({ field: 'environments' });
+  expect((await ask('POST', '', { ...idle, write: ['web'] })).status).toBe(201);
+  expect((await ask('PATCH', '/idle', { write: null })).status).toBe(200);
+  expect((await ask('PATCH', '/idle', { read_keys: ['app/'] })).status).toBe(200);
+  expect((await ask('PATCH', '/idle', { environments: ['development'] })).status).toBe(400);
+});
+
 describe.each(['url', 'gateway'] as const)('at the %s of a member', (base) => {
   const ask = (token: string, method: string, path: string, json?: unknown) =>
     send(apis[base], { method, path: `/v1${path}`, json, headers: bearer(token) });
@@ -65,6 +76,22 @@ describe.each(['url', 'gateway'] as const)('at the %s of a member', (base) => {
       expect((await ask(staging, method, `/services${path}`, json)).status, JSON.stringify(json)).toBe(403);
     }
     expect(await listed(name)).toEqual(before);
+  });
+
+  test('the failures in the history and the search show a limited reader no other environment', async () => {
+    const name = `crashing-${base}`;
+    const reader = await apis.secured.create(name, { read_services: ['*'], environments: ['staging'] });
+    for (const each of ['staging', 'production']) await apis.registry.register(instance(name, each, each));
+    const hits = (await ask(staging, 'GET', `/search?q=${name}`)).body;
+    expect(hits[0]).toMatchObject({ kind: 'service', environments: ['production', 'staging'] });
+    expect((await ask(reader, 'GET', `/search?q=${name}`)).status).toBe(403);
+    for (const id of ['staging', 'production'])
+      await ask('operator', 'DELETE', `/services/${name}/${id}?reason=exit+code+7`);
+    const failures = async (token: string) => {
+      const { changes } = (await ask(token, 'GET', `/history?service=${name}&failures=true`)).body;
+      return changes.map(({ record }: { record: { id: string } }) => record.id);
+    };
+    expect([await failures(reader), await failures(staging)]).toEqual([['staging'], ['production', 'staging']]);
   });
 
   test('the rules of a JWT do not combine crosswise, in single writes and in one batch', async () => {

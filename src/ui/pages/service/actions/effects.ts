@@ -6,13 +6,13 @@ import { isExternal } from '../../../../shared/model/nodes/node-records.ts';
 import { ownerAdviceOf } from '../../../../shared/model/nodes/owner-advice.ts';
 import { isPresumed } from '../../../../shared/model/presumptions.ts';
 import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../shared/model/traffic.ts';
-import { verdictStates } from '../../../../shared/model/verdict.ts';
 import { isServing, isTakenAsUp } from '../../../../shared/replicated/conditions.ts';
 import { environmentOf, minimumOf, shortfallOf, spelledLike } from '../../../../shared/replicated/drains/guard.ts';
-import { otherIdsOf } from '../../../../shared/replicated/drains/processes.ts';
-import { workersOf } from '../../../../shared/replicated/drains/servers.ts';
-import { electionOf } from '../../../../shared/replicated/locks/election-groups.ts';
+import { oneOfEachProcess, otherIdsOf } from '../../../../shared/replicated/drains/processes.ts';
+import { drainsWith, workersOf } from '../../../../shared/replicated/drains/servers.ts';
+import { electionOf, mayLead } from '../../../../shared/replicated/locks/election-groups.ts';
 import { defaultWeight } from '../../../../shared/replicated/maintenance.ts';
+import { instanceLabel } from '../../../../shared/replicated/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../../shared/replicated/nodes/nodes.ts';
 import { assumedEnvironment, type InstanceRecord } from '../../../../shared/replicated/records.ts';
 import type { Effect } from '../../../parts/actions/confirmation.tsx';
@@ -32,42 +32,53 @@ export function effectsOf(
   const instance = instances.find(({ id }) => id === chosen.id) ?? chosen;
   const others = instances.filter(({ id }) => id !== instance.id);
   if (kind === 'weigh') return [shareOf(instance, others, weight)];
-  return kind === 'undrain' ? [returnOf(instance)] : effectsOfLeaving(kind, instance, others);
+  if (kind === 'undrain') return [returnOf(instance)];
+  return kind === 'drain' ? effectsOfDrain(instance, others) : effectsOfDeregistration(instance, others);
 }
 
 function returnOf(instance: InstanceRecord): Effect {
   const node = nodeNameOf(instance);
   if (instance.maintenance && node !== undefined && !isExternal(instance)) {
-    const text = `The instance stays in the maintenance that its agent has begun. To end that, run "consul maint -disable" on ${node}.`;
+    const text = `The instance is in the maintenance that its agent has begun. To end that, run "consul maint -disable" on ${node}.`;
     return { text, isWarning: true };
   }
   const when = isTakenAsUp(instance) ? '' : ` as soon as it is up. It is ${instance.status} now`;
   return { text: `Clients send requests to this instance again${when}.` };
 }
 
-function effectsOfLeaving(
-  kind: ActionKind,
-  instance: InstanceRecord,
-  listed: readonly InstanceRecord[],
-): readonly Effect[] {
-  const workers = workersOf(instance, listed);
+const lastingDrain = 'The drain lasts until you undrain the instance or it is deregistered.';
+
+function effectsOfDrain(instance: InstanceRecord, listed: readonly InstanceRecord[]): readonly Effect[] {
   const otherIds = otherIdsOf(instance, listed);
-  const beside = [...workers, ...otherIds];
-  const isEarlierId = otherIds.some((each) => each.registered_at > instance.registered_at);
-  const leaving = kind === 'drain' && !isEarlierId ? [instance, ...beside] : [instance];
-  const others = listed.filter((each) => !leaving.includes(each));
-  const parts = workers.length > 0 ? 'workers of this server' : 'ids of this process';
-  const after = kind === 'drain' ? [...others, ...leaving.map((each) => ({ ...each, draining: true }))] : others;
+  const beside = new Set([...otherIds, ...listed.filter(drainsWith(instance))]);
+  const others = listed.filter((each) => !beside.has(each));
+  // Records do not show which id of a process has registered last, and so which ids drain. Nothing here depends on that.
+  if (otherIds.length > 0) {
+    const text = `This process has ${otherIds.length + 1} ids, and the others can drain with this one.`;
+    return [{ text }, ...remainderOf(instance, others), { text: lastingDrain }];
+  }
+  const leaving = [instance, ...beside];
+  const after = [...others, ...leaving.map((each) => ({ ...each, draining: true }))];
   return [
-    ...(leaving.length > 1 ? [{ text: `All ${leaving.length} ${parts} drain together.` }] : []),
-    // The guard takes all workers of a server away, so it says nothing about the deregistration of one.
-    ...(kind === 'drain' || !beside.some(isServing) ? minimumAfter(kind, instance, listed, leaving) : []),
+    ...(beside.size > 0 ? [{ text: `All ${leaving.length} workers of this server drain together.` }] : []),
+    ...minimumAfter('drain', instance, listed, leaving),
     ...remainderOf(instance, others),
-    ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
-    ...handoverOf(instance, others),
+    ...handoverOf(leaving.find(({ leader }) => leader) ?? instance, others),
     ...lostListings(instance, [...others, ...leaving], after),
-    ...(kind === 'deregister' ? movedCallers(instance, others) : []),
-    { text: kind === 'drain' ? drainText(instance, others) : deregistrationText(instance) },
+    { text: `The instance stays registered, and ${useAfterDrain(instance, after)}. ${lastingDrain}` },
+  ];
+}
+
+function effectsOfDeregistration(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  // The guard takes all workers of a server away, so it says nothing about the deregistration of one.
+  const staysUp = [...workersOf(instance, others), ...otherIdsOf(instance, others)].some(isServing);
+  return [
+    ...(staysUp ? [] : minimumAfter('deregister', instance, others, [instance])),
+    ...remainderOf(instance, others),
+    ...handoverOf(instance, others),
+    ...lostListings(instance, [...others, instance], others),
+    ...movedCallers(instance, others),
+    { text: deregistrationText(instance) },
   ];
 }
 
@@ -100,24 +111,16 @@ function minimumAfter(
     : [];
 }
 
-/** Announces the verdict that the reports will show after the last serving instance of an environment is drained. */
-function verdictAfterDrain(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
-  if (servingBeside(instance, others).length > 0 || !isServing(instance)) return [];
-  const state = `${verdictStates.draining.word}${whereOf(instance, others)}`;
-  return [{ text: `${instance.name} will be ${state}, and will need attention.` }];
-}
-
 /** Returns the instances that can take over the requests of an instance. */
 export function servingBeside(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly InstanceRecord[] {
   return others.filter((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
 }
 
-function drainText(instance: InstanceRecord, others: readonly InstanceRecord[]): string {
-  const use =
-    servingBeside(instance, others).length > 0
-      ? 'clients prefer the other instances'
-      : "Manifest's clients and DNS use it as a last resort while it is up";
-  return `The instance stays registered, and ${use}. The drain lasts until you undrain the instance or it is deregistered.`;
+function useAfterDrain(instance: InstanceRecord, after: readonly InstanceRecord[]): string {
+  const users = (['clients', 'dns'] as const)
+    .filter((through) => foundBeside(instance, after, through).some(({ id }) => id === instance.id))
+    .map((through) => interfaceNames[through]);
+  return users.length > 0 ? `${formatList(users)} will use it as a last resort` : 'clients prefer the other instances';
 }
 
 /** The registry cannot know whether a program keeps its registration, because an instance with checks needs no heartbeats. */
@@ -143,7 +146,8 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
   const where = whereOf(instance, others);
   const serving = servingBeside(instance, others);
   if (serving.length === 0) return [{ text: `No other instance${where} is up and not draining.`, isWarning: true }];
-  const remain = serving.length === 1 ? '1 other instance stays' : `${serving.length} other instances stay`;
+  const left = oneOfEachProcess(serving).length;
+  const remain = left === 1 ? '1 other instance stays' : `${left} other instances stay`;
   const lost = Object.keys(instance.interfaces).filter(
     (type) => !serving.some(({ interfaces }) => Object.hasOwn(interfaces, type)),
   );
@@ -156,18 +160,31 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
 }
 
 /** Says whether the leader has a successor. Each environment has an election of its own, which the member decides. */
-function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+function handoverOf(leaving: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  const { name, leader, metadata } = leaving;
   if (!leader) return [];
   const hasSuccessor = others.some(
     (other) =>
-      other.candidate &&
-      isServing(other) &&
+      mayLead(other.candidate, other.status, other.draining) &&
       electionOf(other.metadata.environment) === electionOf(metadata.environment),
   );
-  const role = `This instance is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
+  const role = `${instanceLabel(leaving)} is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
   return hasSuccessor
     ? [{ text: `${role}, and another candidate will take over.` }]
     : [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
+}
+
+/** Returns the instances in the environment of `instance` that get traffic through an interface. */
+function foundBeside(
+  instance: InstanceRecord,
+  all: readonly InstanceRecord[],
+  through: TrafficInterface,
+): readonly InstanceRecord[] {
+  const isListed = (each: InstanceRecord) => canList[through](each) && (through !== 'mcp' || each.interfaces.MCP);
+  return chosenRecords(
+    all.filter((each) => environmentOf(each) === environmentOf(instance) && isListed(each)),
+    through,
+  );
 }
 
 /** Names the ways of finding the service that return an instance of this environment now, and will return none after the action. */
@@ -176,7 +193,6 @@ function lostListings(
   before: readonly InstanceRecord[],
   after: readonly InstanceRecord[],
 ): readonly Effect[] {
-  const isBeside = (other: InstanceRecord): boolean => environmentOf(other) === environmentOf(instance);
   const named: TrafficInterface[] = [
     'clients',
     'dns',
@@ -184,12 +200,8 @@ function lostListings(
     ...(instance.interfaces.MCP ? (['mcp'] as const) : []),
   ];
   const lost = named
-    .filter((through) => {
-      const isListed = (each: InstanceRecord) => canList[through](each) && (through !== 'mcp' || each.interfaces.MCP);
-      const finds = (instances: readonly InstanceRecord[]) =>
-        chosenRecords(instances.filter(isBeside).filter(isListed), through).length > 0;
-      return finds(before) && !finds(after);
-    })
+    .filter((through) => foundBeside(instance, before, through).length > 0)
+    .filter((through) => foundBeside(instance, after, through).length === 0)
     .map((through) => interfaceNames[through]);
   return lost.length > 0
     ? [{ text: `${formatList(lost)} will find no healthy instance${whereOf(instance, before)}.`, isWarning: true }]
