@@ -137,9 +137,7 @@ function* examiningServices(sources: Sources, census: Census) {
   const summaries: ProblemSummary[] = [];
   const [regions, mentions] = [new FailedRegions(sources), new Mentions(sources, facts)];
   const troubles = new Map(Array.from(census.environments.keys(), (environment) => [environment, 0]));
-  // The members' own service is no reason to list production.
-  const { services: inProduction = 0 } = census.environments.get(assumedEnvironment) ?? {};
-  if (inProduction === Number(catalog.has(membersService))) troubles.delete(assumedEnvironment);
+  if (countOwnServices(catalog, census, assumedEnvironment) === 0) troubles.delete(assumedEnvironment);
   let missing = 0;
   for (const service of listDoubtful(sources, census, reported.keys())) {
     if (slice.isOver(rosters.of(service).some(({ isAtRest }) => !isAtRest) ? longStep : 1)) yield;

@@ -69,3 +69,10 @@ test('a worse failure in development does not hide one in staging', () => {
   stage.crash('web/second');
   expect(troubleText(readOverview())).toBe('web is partly down in staging.');
 });
+
+test('the members and the nodes do not put production in use', () => {
+  fail('pay', 'staging');
+  expect(readOverview().environments).toEqual([{ environment: 'staging', services: 0, problems: 1 }]);
+  stage.start('web/live');
+  expect(readOverview().environments?.[0]).toEqual({ environment: 'production', services: 1, problems: 0 });
+});
