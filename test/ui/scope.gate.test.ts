@@ -4,7 +4,7 @@ import type { Environment, RegistrationBody } from '../../src/shared/replicated/
 import { call } from '../harness/rest.ts';
 import { adminToken } from '../server/security/secured.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
-import { longLease, startMemberWith, startWith } from './registry.ts';
+import { failingLease, longLease, startMemberWith, startWith } from './registry.ts';
 import { button, signIn } from './secured-ui.ts';
 
 const preview = 'pr-12-on-staging';
@@ -218,16 +218,20 @@ describeInBrowser('a cluster with all environments', () => {
   });
 
   it('dates the third crash of a service alike on the overview and on its page', async () => {
-    for (const round of [1, 2, 3]) {
-      await register(instance(`loop-${round}`));
-      await registry.advance(round > 1 ? 120_000 : 1_000);
-      await registry.deregister(crash(`loop-${round}`));
+    for (const id of ['loop-1', 'loop-2']) {
+      await register(instance(id));
+      await registry.advance(60_000);
+      await registry.deregister(crash(id));
       await registry.advance(30_000);
     }
+    // A killed process stays listed. The overview then dates the outage, and not the crash loop.
+    await register({ ...instance('loop-3'), ttl: failingLease });
+    await registry.advance(210_000);
+    const [last] = (await registry.history({ services: ['loop'] })).changes;
     await open('/');
     const row = page.locator('.problems li', { hasText: /^loop / });
-    const since = await row.locator('.since time').getAttribute('datetime');
+    expect(await row.locator('.since time').getAttribute('datetime')).toBe(last?.at);
     await row.getByRole('link', { name: 'Find out why' }).click();
-    expect(await page.locator('.why h2 time').getAttribute('datetime')).toBe(since);
+    expect(await page.locator('.why h2 time').getAttribute('datetime')).toBe(last?.at);
   });
 });
