@@ -81,20 +81,24 @@ export class CallTrail {
   }
 
   /**
-   * Returns the serving instances beside the failing ones that were called too, and do not fail now. The record keeps
-   * the last failure of an instance that works again, so a survivor is one without a current failure.
+   * Returns the serving instances beside the failing ones that have no current failure, and that have answered since their
+   * last one. The age of a failure alone proves nothing, because an instance gets no calls during its restart.
    */
   survivorsOf([first]: readonly StoredCallReport[]): InstanceHeader[] {
     const { catalog, calls } = this.#records;
     const listed = first && catalog.service(first.name);
     if (!listed || !calls) return [];
     const heard = [...calls.callReports.about(listed.name)];
-    const failing = new Set(
-      heard.flatMap((each) => (hasMostlyFailed(each) && calls.nowMs - each.atMs < currentMs ? each.id : [])),
-    );
+    const failed = heard.filter(hasMostlyFailed).sort((one, other) => one.atMs - other.atMs);
+    const lastFailedMs = new Map(failed.map(({ id, atMs }) => [id, atMs]));
+    const showsSurvival = (each: StoredCallReport): boolean => {
+      const failedMs = lastFailedMs.get(each.id) ?? Number.NEGATIVE_INFINITY;
+      const answeredMs = each.laterAttempts ? each.reportedMs : each.atMs;
+      return each.calls > 0 && answeredMs > failedMs && calls.nowMs - failedMs >= currentMs;
+    };
     const covers = covering(listed.headerOf(first.id)?.registration.metadata.environment ?? assumedEnvironment);
-    return heard.flatMap(({ id, lease_id, calls: attempts, failures }) => {
-      const other = failing.has(id) || attempts === 0 ? undefined : listed.headerOf(id);
+    return heard.filter(showsSurvival).flatMap(({ id, lease_id, failures }) => {
+      const other = listed.headerOf(id);
       const isComparable = other && isServing(other) && covers(other.registration.metadata.environment);
       return isComparable && (failures > 0 || other.leaseId === lease_id) ? other : [];
     });

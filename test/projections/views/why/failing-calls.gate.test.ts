@@ -394,6 +394,17 @@ describe('the search for causes', () => {
     expect([cause, summary]).toEqual([undefined, expect.stringContaining('Its dependency db is down.')]);
   });
 
+  test('takes a peer that has failed for a survivor only when it has answered again', async () => {
+    needDatabase();
+    world.crash('db/db-1');
+    world.call(payFails);
+    restart(2);
+    world.call({ shop: { 'pay-1': got500 } }, 4);
+    expect((await why('pay')).cause).toBe('dependency');
+    world.call({ shop: { 'pay-1': got500, 'pay-2': {} } }, 1);
+    expect(await why('pay')).not.toHaveProperty('cause');
+  });
+
   test('does not suspect calls that began to fail later', async () => {
     world.call({ edge: { 'shop-1': got500 } }, 6);
     world.call(chain);
