@@ -117,7 +117,8 @@ services:
   ca:
     <<: *image
     profiles: [gateway]
-    entrypoint: [sh, -c, "chora-manifest ca --cluster-secret-file /run/manifest/cluster-secret > /var/lib/manifest/ca.pem"]
+    entrypoint:
+      [sh, -c, "chora-manifest ca --cluster-secret-file /run/manifest/cluster-secret > /var/lib/manifest/ca.pem"]
     healthcheck: { disable: true }
     volumes: ["ca:/var/lib/manifest", "secret:/run/manifest:ro"]
     depends_on:

@@ -1,7 +1,7 @@
 /**
  * The log of a release must lead this build to the state that the release itself has saved in its backup. That state includes
- * the results of the commands and the rosters, so these tests fail if a rule of a released feature level changes. The rules
- * of the rosters follow no feature level, so a correction of them must list the services that it changes.
+ * the results of the commands and the rosters, so these tests fail if a rule of a released feature level changes. A new rule
+ * of the rosters needs a capability, or else must list the services that it changes.
  */
 
 import { execFileSync } from 'node:child_process';

@@ -82,14 +82,16 @@ describe.each(['url', 'gateway'] as const)('at the %s of a member', (base) => {
     const name = `crashing-${base}`;
     const reader = await apis.secured.create(name, { read_services: ['*'], environments: ['staging'] });
     for (const each of ['staging', 'production']) await apis.registry.register(instance(name, each, each));
-    const hits = (await ask(staging, 'GET', `/search?q=${name}`)).body;
+    const hits = (await ask(staging, 'GET', `/search?q=${name}`)).body as unknown[];
     expect(hits[0]).toMatchObject({ kind: 'service', environments: ['production', 'staging'] });
     expect((await ask(reader, 'GET', `/search?q=${name}`)).status).toBe(403);
     for (const id of ['staging', 'production'])
       await ask('operator', 'DELETE', `/services/${name}/${id}?reason=exit+code+7`);
     const failures = async (token: string) => {
-      const { changes } = (await ask(token, 'GET', `/history?service=${name}&failures=true`)).body;
-      return changes.map(({ record }: { record: { id: string } }) => record.id);
+      const { changes } = (await ask(token, 'GET', `/history?service=${name}&failures=true`)).body as {
+        changes: { record: { id: string } }[];
+      };
+      return changes.map(({ record }) => record.id);
     };
     expect([await failures(reader), await failures(staging)]).toEqual([['staging'], ['production', 'staging']]);
   });
