@@ -413,6 +413,21 @@ test('the successor of a killed worker does not repair another instance', () => 
   expect(stage.verdict()).toMatchObject({ state: 'degraded', failure: { instance: 'x' } });
 });
 
+test.each([
+  { readyIds: 'ab', apartSeconds: 10, state: 'up' },
+  { readyIds: 'ba', apartSeconds: 10, state: 'up' },
+  { readyIds: 'ab', apartSeconds: 1, state: 'degraded' },
+])('an unready id that passes its check is dead only beside a later start: %o', ({ readyIds, apartSeconds, state }) => {
+  for (const id of 'ab') {
+    stage.start(`web/${id}`, { host: 'host-a', hasCheck: true });
+    stage.wait(apartSeconds);
+  }
+  for (const id of readyIds) stage.report(`web/${id}`, 'passing');
+  stage.wait(10);
+  stage.report('web/a', 'critical', 'HTTP 404');
+  expect(stage.verdict()).toMatchObject({ state, serving: 1 });
+});
+
 test('a dead id gives its vacancy to a drained instance, although another failure came after the drain', () => {
   run('abd');
   stage.start('web/c', { host: 'host-a' });
