@@ -135,7 +135,13 @@ test.each([
     progress: [],
     membership: voters,
   };
-  const raft = { status: () => status, standing: () => ({}), termAt: () => 1, membershipAt: () => voters };
+  const raft = {
+    status: () => status,
+    standing: () => ({}),
+    termAt: () => 1,
+    membershipAt: () => voters,
+    startOfLast: () => 0,
+  };
   const inTurns = [0];
   const writer = {
     async append() {

@@ -451,8 +451,8 @@ describe('a catalog of thousands', () => {
     add('b', 2, names.slice(1_500));
     inOneGo(world.tidying());
     expect(world.service('svc')?.isInOrder).toBe(true);
-    expect(world.nodes()[0]?.dependencies).toEqual(names.slice(500, 1_500));
-    expect(inOneGo(world.summaries({}, 1, '')).services[0]?.dependencies).toEqual(names.slice(500, 1_500));
+    expect(world.nodes()[0]?.dependencies).toEqual(names.slice(0, 1_000));
+    expect(inOneGo(world.summaries({}, 1, '')).services[0]?.dependencies).toEqual(names.slice(0, 1_000));
 
     world.replace(instance, { ...instance, registration: registration('svc', 'a', { dependencies: ['other'] }) });
     expect(world.service('svc')?.isInOrder).toBe(false);

@@ -20,6 +20,7 @@ const beyondReplay: Partial<Record<Capability, string>> = {
   emptyRosters: 'It changes only the rosters, whose rules a release may correct.',
   keptClaims: 'It changes only the lines that a snapshot stores beside the rosters, which no digest has.',
   lostDependencies: 'It changes only the rosters, whose rules a release may correct.',
+  restartSeries: 'It changes only the rosters, which `released-logs.gate.test.ts` compares.',
 };
 
 const own = await importBuild(projectDirectory);
