@@ -275,7 +275,8 @@ describe('a watch', () => {
     const missed = new WeakRef(hub.history.recent.at(state.position.revision));
     if (!isLive) await unread.next();
     await turns();
-    for (let i = 0; i < 5; i++) register('web');
+    // The event must also leave the caches of the latest 256 events.
+    for (let i = 0; i < 256; i++) register('web', `later-${i}`);
     await waitFor(() => !isKept(missed) || undefined, { timeoutMs: 2_000, what: 'the event to be freed' });
     expect((await unread.next()).value).toMatchObject({ type: 'compacted' });
   });

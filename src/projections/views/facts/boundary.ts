@@ -18,7 +18,8 @@ export function* describingBoundary(
   caller: Environment | undefined,
 ): Sliced<string | undefined> {
   // The service has run in the caller's own environment or in its base, so its absence has nothing to do with the boundary.
-  const steps = caller ? stepsOf(caller) : [];
+  // But a preview that keeps the name does not reach its base.
+  const steps = !caller ? [] : keepsClaim(facts, service, caller) ? [caller] : stepsOf(caller);
   if (facts.rosters.of(service).some(({ environment }) => steps.includes(environment))) return undefined;
   const tallies = yield* tallying(facts.catalog.service(service));
   if (reachedTallies(tallies, reachFor(facts, service, caller), facts.sharing).length > 0) return undefined;
