@@ -85,7 +85,8 @@ describeInBrowser('the action of a problem', () => {
     await using registry = await startWith([...instancesOf('job', 4), ...instancesOf('web', 2)]);
     for (const id of ['short-1', 'short-2', 'short-3']) {
       for (const web of instancesOf('web', 1)) await registry.register(web);
-      for (const job of instancesOf('job', 1)) await registry.register({ ...job, id });
+      // Beside a young instance at the same address, these would be the recycled workers of a pool.
+      for (const job of instancesOf('job', 5).slice(4)) await registry.register({ ...job, id });
       await registry.deregister({ name: 'job', id });
     }
     await using page = await openUi(registry.url);

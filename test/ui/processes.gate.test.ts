@@ -17,7 +17,7 @@ describeInBrowser('a program that takes a new id at each start', () => {
       expect(await page.locator('main').textContent()).not.toContain('service_defaults:');
     };
     await expectOn('services', /geo\D*1 of 2/);
-    await expectOn('nodes/h1', '1 of 2 instances in production serving', 'check fails: No response within 2 s');
+    await expectOn('nodes/h1', '1 of 3 instances serving', 'check fails: No response within 2 s');
     await expectOn('services/geo', '1 of 2 instances is serving', '1 now, 2 at the peak');
     expect(await page.locator('.service-instances [aria-expanded]').count()).toBe(4);
     await expectOn('graph', 'partly down, 1 of 2 serving');

@@ -72,7 +72,9 @@ describeInBrowser('what the web UI knows about a service', () => {
       'eu',
       'shop_1: kernel update',
     ]);
-    await page.locator('.change .what', { hasText: /[0-9a-f] maintenance began \(kernel update\)$/ }).waitFor();
+    await page
+      .locator('.change .what', { hasText: /[0-9a-f] maintenance began \(kernel update\) by 127\.0\.0\.1$/ })
+      .waitFor();
     await expectAccessible(page);
     await page.goto(`${member.url}/ui/#/services/mail`);
     await page.locator('.dns-name', { hasText: 'mail.service.manifest' }).waitFor();
