@@ -144,10 +144,7 @@ export const levelFor = {
   servingIds: 17,
   /** An entry that removes a drained instance takes its items in the order of their leases. */
   orderedRemovals: 17,
-  /**
-   * A roster counts a new id as a restart, excuses recycled workers, and takes a stopped instance for a bystander. It also
-   * allows for an id that was killed before it was ready.
-   */
+  /** A roster counts a new id as a restart, and allows for recycled workers, bystanders and ids that were never ready. */
   restartSeries: 17,
   /** Kept names are replicated state, and a change of the environments that have or keep a name has a revision. */
   keptNames: 17,
